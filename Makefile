@@ -70,7 +70,7 @@ run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv
 # Any other flag, also in a build that a test starts, compiles the standard library once more.
 TRIMPATH := GOFLAGS="$$($(GO) env GOFLAGS) -trimpath -buildvcs=false"
 STATIC := CGO_ENABLED=0 $(TRIMPATH)
-RUNNER := $(STATIC) $(GO) run ./internal/suite/runner
+RUNNER := $(STATIC) $(GO) run ./internal/testkit/suite/runner
 # $(call go-test,NAME) is go test. It prints a line for each package, then the output of the failed
 # tests, and keeps all events in bin/ci/NAME.jsonl. `make lint` vets the tests.
 REPORTER := bin/gotestsum
@@ -91,7 +91,7 @@ CLIENT_PKGS := ./e2e/conformance ./sdk/... ./e2e/... ./cmd/lint/scripts ./jepsen
 BINARY_PKGS := ./jepsen ./jepsen/released ./client/...
 E2E_PKGS := $(CLIENT_PKGS) $(BINARY_PKGS) ./deploy
 # The project's own tools are no part of the server, so their tests wait for test-full.
-TOOL_PKGS := ./bench/... ./jepsen/... ./internal/suite/... ./tokenize/internal/vocabgen ./cmd/lint
+TOOL_PKGS := ./bench/... ./jepsen/... ./internal/testkit/suite/... ./tokenize/internal/vocabgen ./cmd/lint
 # Some tests of these need Postgres or S3.
 ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
 # These run whole clusters in one process, and have 16 shards also in test-mac and test-race. The first
@@ -104,7 +104,7 @@ ORACLE := -tags oracle
 # and jepsen-short the fault harness.
 NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/found ./window/... \
   ./shard/state/legacy ./store/body ./store/edit ./feature/markdown ./cmd/fastpaca/transfer/chatfile ./bench/chart ./bench/hist \
-  $(addprefix ./internal/,backoff bitfix jsonscan sse utf suite/runner suite/typecheck)
+  $(addprefix ./internal/,backoff bitfix jsonscan sse utf testkit/suite/runner testkit/suite/typecheck)
 
 $(REPORTER): deploy/tools/gotestsum/go.mod
 	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
@@ -124,7 +124,7 @@ lint: vet-darwin ## gofmt, vet, staticcheck, our own rules, and a type check for
 	$(STATIC) $(GO) test -vet=off ./cmd/lint
 
 vet-darwin:
-	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
+	$(STATIC) $(GO) run ./internal/testkit/suite/typecheck darwin
 
 # httpd has no files for macOS, but serves its connections in another way there, so those tests run too.
 mac-test = $(STATIC) $(call go-test,$(1)) -short -p 4 -overlay bin/as-mac/overlay.json

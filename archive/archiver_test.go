@@ -21,7 +21,7 @@ import (
 	"github.com/fastpaca/context-store/archive/s3"
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 var servers struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/archive"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 var quietFor = flag.Duration("quiet-for", 70*time.Second, "how long TestIdleChatsAreNotRead goes without requests, in fake time")

@@ -17,7 +17,7 @@ import (
 
 	"github.com/fastpaca/context-store/bench/load"
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 func TestMessagesHaveTheirSizeAndAreJSON(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fastpaca/context-store/internal/promptcache"
+	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 )
 
 // The models whose cache rules and prices the benchmarks use.

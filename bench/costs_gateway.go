@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/promptcache"
+	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 	"github.com/fastpaca/context-store/tokenize"
 )
 

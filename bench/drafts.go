@@ -13,7 +13,7 @@ import (
 
 	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 
 	"github.com/fastpaca/context-store/bench/load"
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // Kinds of server, as they appear in the results.

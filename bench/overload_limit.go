@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // Limited nodes run for limitQuota in each limitPeriod, which is the period of Kubernetes' CPU limits.

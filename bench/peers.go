@@ -7,7 +7,7 @@ import (
 	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/load"
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // peersScenario runs only where -only names it: it takes longer than any other, and needs programs

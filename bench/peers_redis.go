@@ -6,7 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/bench/load"
 	"github.com/fastpaca/context-store/bench/peers"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 const kindRedis = "redis"

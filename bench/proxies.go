@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/peers"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // proxyProgram is another program that relays the calls to a model.

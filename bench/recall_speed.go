@@ -20,7 +20,7 @@ import (
 	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/peers"
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // recallScenario runs only where -only names it, because it needs Postgres. The command in

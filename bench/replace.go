@@ -15,7 +15,7 @@ import (
 	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/report"
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // replaceScenario runs only where -only names it, because it writes many gigabytes.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // wholeScenario runs only where -only names it, because it needs nginx and Redis.

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 }
 
 // startServer runs FASTPACA_BIN, or a server that it builds, and sets FASTPACA_ADDR to its address.
-// It does not use internal/proc, whose dependencies `go mod tidy` would add to every user's module.
+// It does not use internal/testkit/proc, whose dependencies `go mod tidy` would add to every user's module.
 func startServer(dir string) (*exec.Cmd, error) {
 	bin := os.Getenv("FASTPACA_BIN")
 	if bin == "" {

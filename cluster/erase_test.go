@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"

@@ -3,8 +3,8 @@ package cluster
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/memnet"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // inFakeTime runs a test with the clock of testing/synctest, which jumps to the next timer

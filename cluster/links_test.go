@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 )
 
 // broken is the delay of a link that drops everything.

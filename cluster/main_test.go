@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // TestMain fails the run if a test leaves a goroutine behind: nodes end all of theirs in Close.

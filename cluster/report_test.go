@@ -5,7 +5,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 	"github.com/stretchr/testify/require"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // systemctl stands in for systemd's, which finds no systemd to talk to in the machine of a test. It

@@ -29,8 +29,8 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/e2e/script"
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // alert is a rule of prometheus/alerts.yml. A recording rule has Record in place of Alert.

@@ -14,7 +14,7 @@ import (
 	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 

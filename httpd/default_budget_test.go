@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/testkit/logtest"
 )
 
 func TestCostlyDefaultsAreLoggedOnce(t *testing.T) {

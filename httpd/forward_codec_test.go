@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/peer"
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 	"github.com/fastpaca/context-store/store"
 
 	"github.com/stretchr/testify/require"

@@ -19,7 +19,7 @@ import (
 
 	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/fastpaca/context-store/feature/gateway"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/storetest"

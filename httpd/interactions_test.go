@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/shard/state"
 )
 

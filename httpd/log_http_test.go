@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/testkit/logtest"
 	"github.com/stretchr/testify/require"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/testkit/logtest"
 	"github.com/fastpaca/context-store/shard/state"
 )
 

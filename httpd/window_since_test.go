@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 	"github.com/stretchr/testify/require"
 )
 

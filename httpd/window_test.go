@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
 
 // chat is a client of one context, on one connection.

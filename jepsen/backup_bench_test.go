@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 	"github.com/stretchr/testify/require"
 )
 

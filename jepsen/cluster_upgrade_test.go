@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/jepsen/released"
 	"github.com/fastpaca/context-store/shard/state"
 

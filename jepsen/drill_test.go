@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 
 	"github.com/stretchr/testify/require"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"

@@ -22,8 +22,8 @@ import (
 	"github.com/fastpaca/context-store/archive/pg"
 	"github.com/fastpaca/context-store/archive/s3"
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/diskfind"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 

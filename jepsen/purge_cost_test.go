@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/diskfind"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 
 	"github.com/stretchr/testify/require"
 )

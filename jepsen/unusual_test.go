@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 	"github.com/fastpaca/context-store/jepsen/inputs"
 	"github.com/fastpaca/context-store/jepsen/released"
 	"github.com/fastpaca/context-store/shard/state"

@@ -5,7 +5,7 @@ package ring
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/ringtest"
 	"github.com/stretchr/testify/require"
 )
 

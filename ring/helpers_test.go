@@ -1,7 +1,7 @@
 package ring
 
 import (
-	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/ringtest"
 )
 
 // add appends one version of the given messages' parts and publishes it; a message without parts is plain.

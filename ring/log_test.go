@@ -6,8 +6,8 @@ import (
 	"math"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/ringtest"
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 	"github.com/stretchr/testify/require"
 )
 

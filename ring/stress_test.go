@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/ringtest"
 	"github.com/stretchr/testify/require"
 )
 

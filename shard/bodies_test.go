@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/state"

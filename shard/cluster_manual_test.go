@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"

@@ -3,7 +3,7 @@ package shard
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // inFakeTime runs a test with the clock of testing/synctest, which jumps to the next timer whenever

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"

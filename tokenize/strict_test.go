@@ -10,7 +10,7 @@ import (
 	"github.com/dlclark/regexp2/v2"
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // The expressions as tiktoken has them (tiktoken_ext/openai_public.py).

@@ -7,7 +7,7 @@ import (
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/models"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // TestURLConnects: each usual way to write one database, with a password that has every character

@@ -13,7 +13,7 @@ import (
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // answer is a Fault that refuses requests as AWS does.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 // SmallDisk puts the messages of a database onto a file system of their own, which holds a few megabytes, and returns a

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/jackc/pgx/v5"
 )
 

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 // startWait bounds how long a server may take until it answers; crash recovery on a busy disk included, which syncs

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 // BareFdatasync measures the device: one thread, pwrite of bytes at a time into a file written ahead, fdatasync after

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 // LogOptions are the choices of the durable floor; the benchmark tries them and keeps the fastest.

@@ -35,7 +35,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // settleTime lets the work of filling the conversations end before the measurement.

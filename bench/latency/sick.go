@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // sickEvents last for the whole run, and affect the last node. The first is their baseline.

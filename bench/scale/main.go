@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/report"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // bench is the settings of one run, and the place for its results.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // usage is what a node has used since its start.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 	"github.com/fastpaca/context-store/raft"
 
 	"github.com/stretchr/testify/require"

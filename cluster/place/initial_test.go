@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // The hash decides where clusters that exist have their data. Do not change it: add another beside it.

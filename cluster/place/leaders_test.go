@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 func countLeaders(lead [Shards]uint64) map[uint64]int {

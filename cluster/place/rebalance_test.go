@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // settle applies what Rebalance wants until it wants nothing, as if every group followed at once, and returns the

@@ -3,8 +3,8 @@ package place
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 )
 
 func TestSetRecovery(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )

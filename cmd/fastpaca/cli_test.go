@@ -19,7 +19,7 @@ import (
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 

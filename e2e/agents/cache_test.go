@@ -11,7 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
-	"github.com/fastpaca/context-store/internal/promptcache"
+	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 )
 
 // TestCodingAgentsKeepTheCache completes TestGuidesKeepTheCache of e2e/conformance with the programs

@@ -18,7 +18,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/e2e/script"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // testTimeout bounds one file of tests on a busy machine.

@@ -27,7 +27,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/e2e/script"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 var proxies = flag.Bool("proxies", false, "try the files of deploy/proxy, which takes nginx, haproxy and Caddy")

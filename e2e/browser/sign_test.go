@@ -11,7 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // TestBackEndsSignTokens runs the lines that docs/browsers.md shows.

@@ -20,7 +20,7 @@ import (
 
 	fastpaca "github.com/fastpaca/context-store/cmd/fastpaca/node"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // balanced is three nodes behind a balancer of connections. Like a Kubernetes Service, that heeds

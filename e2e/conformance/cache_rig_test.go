@@ -20,7 +20,7 @@ import (
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
-	"github.com/fastpaca/context-store/internal/promptcache"
+	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 )
 
 // billedModelLimit is beyond every request, so that only the budget cuts.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
-	"github.com/fastpaca/context-store/internal/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
 )
 
 func TestTwoOwnersWithOpenAIsSDK(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 

@@ -12,5 +12,5 @@
 //
 // Python returns a Python with the packages of the tests. Its programs call the same addresses.
 //
-// Install and Python skip the test unless the suites are enabled (internal/suite).
+// Install and Python skip the test unless the suites are enabled (internal/testkit/suite).
 package script

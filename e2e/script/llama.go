@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // LlamaContext is small, because the cost of a prompt grows with the square of its length.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // Python returns the oldest supported Python, with the provider SDKs and the build tools.

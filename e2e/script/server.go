@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // startTimeout bounds a start and a stop of the server on a busy machine.

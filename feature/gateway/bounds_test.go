@@ -13,7 +13,7 @@ import (
 	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/store/turn"
 )
 

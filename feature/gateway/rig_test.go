@@ -17,8 +17,8 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/cmd/fastpaca/recovery"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer"
-	"github.com/fastpaca/context-store/internal/memnet"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 type doc = testnode.Doc

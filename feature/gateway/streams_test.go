@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
 
 func newProtocols() []protocol {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 )
 
 // TestPlace: a cursor is read as it was written, and anything else is refused.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )

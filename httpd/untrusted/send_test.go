@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 	"github.com/stretchr/testify/require"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
 
 // search returns the hits among texts, whose seqs count from 1.

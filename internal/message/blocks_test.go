@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
 
 // The readers of Blocks are tested with the samples, so a new example in the manual needs one.
@@ -27,7 +27,7 @@ func TestSamplesIncludeTheManual(t *testing.T) {
 		var examples []json.RawMessage
 		require.NoError(t, json.Unmarshal(list[1], &examples))
 		for _, example := range examples {
-			require.True(t, known[string(example)], "add to internal/convtest/samples.json: %s", example)
+			require.True(t, known[string(example)], "add to internal/testkit/convtest/samples.json: %s", example)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 var copySeeds = flag.Uint64("copy-seeds", 1800, "conversations of TestCopiesEqualTheRendering")

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // png returns the header of a square image followed by padding, in base64.

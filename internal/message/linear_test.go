@@ -10,7 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // largeTemplates returns the conversations of testdata/large.txt by name.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) {

@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
-	"github.com/fastpaca/context-store/internal/memfind"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/memfind"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 func TestPlanKeepsNoQuotation(t *testing.T) {

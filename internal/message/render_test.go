@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // store returns messages as the server keeps them.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/logtest"
+	"github.com/fastpaca/context-store/internal/testkit/logtest"
 	"github.com/stretchr/testify/require"
 )
 

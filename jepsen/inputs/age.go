@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )

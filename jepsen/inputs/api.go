@@ -11,7 +11,7 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
 )

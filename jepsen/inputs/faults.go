@@ -4,7 +4,7 @@ import (
 	_ "embed"
 	"strings"
 
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 )
 
 //go:embed testdata/faults.txt

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 
 	"github.com/stretchr/testify/require"
 )

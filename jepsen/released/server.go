@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 )
 
 // startTimeout bounds a start, and stopTimeout a clean stop.

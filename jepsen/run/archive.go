@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 	"github.com/fastpaca/context-store/jepsen/run/check"
 	"github.com/fastpaca/context-store/jepsen/run/lan"
 

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 	"github.com/fastpaca/context-store/jepsen/faults"
 	"github.com/fastpaca/context-store/jepsen/run/lan"
 )

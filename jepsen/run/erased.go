@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
 	"github.com/fastpaca/context-store/jepsen/run/check"
 )
 

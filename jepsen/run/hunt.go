@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 
-	"github.com/fastpaca/context-store/internal/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/shardcount"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 	"github.com/fastpaca/context-store/jepsen/inputs"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/diskfind"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/diskfind"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"

@@ -7,7 +7,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 	"github.com/fastpaca/context-store/ring"
 
 	"github.com/stretchr/testify/require"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/convtest"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 )
 
 // goldenRaw is golden for a snapshot. It compares the header and the raw bytes, since their compression

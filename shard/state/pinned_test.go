@@ -12,8 +12,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/suite/golden"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite/golden"
 )
 
 // TestPinnedLogs replays recorded logs of each state machine version, and compares a hash of every

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"

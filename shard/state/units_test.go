@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/stretchr/testify/require"
 )

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/internal/testkit/unusual"
 	"github.com/stretchr/testify/require"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 // TestSameBehaviour runs one list of calls on the operating system's file system, the memory one and a

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 	"github.com/stretchr/testify/require"
 )
 

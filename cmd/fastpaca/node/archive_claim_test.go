@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // snapshot copies an idle archive, and returns a function that sets it back to the copy.

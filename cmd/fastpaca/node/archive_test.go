@@ -15,8 +15,8 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/internal/proc"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/jackc/pgx/v5"
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"

@@ -21,7 +21,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 

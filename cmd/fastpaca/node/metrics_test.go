@@ -11,7 +11,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/quota"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"

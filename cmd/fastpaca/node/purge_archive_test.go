@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 )

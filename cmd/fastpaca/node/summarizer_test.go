@@ -23,7 +23,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer"
-	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/testkit/proc"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/stretchr/testify/require"
 )

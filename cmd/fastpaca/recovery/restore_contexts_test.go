@@ -14,7 +14,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/cmd/fastpaca/recovery"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer"
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 )
 
 // fastpaca runs a command that must end with this exit code, and returns all its output.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) {

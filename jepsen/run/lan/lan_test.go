@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 	"github.com/stretchr/testify/require"
 )
 

@@ -5,7 +5,7 @@ package legacy
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/ringtest"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/stretchr/testify/require"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/ringtest"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/stretchr/testify/require"
 )

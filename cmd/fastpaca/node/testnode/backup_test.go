@@ -10,7 +10,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/cmd/fastpaca/recovery"
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 )
 
 // A channel that outlives one Run, such as that of a global compressor, crashes the next.

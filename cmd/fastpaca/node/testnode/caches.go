@@ -3,7 +3,7 @@ package testnode
 import (
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/memfind"
+	"github.com/fastpaca/context-store/internal/testkit/memfind"
 )
 
 // ClearCaches drops all that the nodes have derived from messages, such as render plans and digests.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 )
 
 var streamedTurn = testnode.Doc{"model": "gpt-5", "stream": true, "messages": []testnode.Doc{testnode.User("Hello")}}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 )
 
 // A forwarded window passes through pooled buffers on both nodes. None may be reused too early.

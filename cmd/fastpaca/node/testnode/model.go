@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/fastpaca/context-store/internal/promptcache"
+	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 )
 
 // Message is a message of any protocol.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node"
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
 
 // Call is a request that the provider has got.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
-	"github.com/fastpaca/context-store/internal/memnet"
+	"github.com/fastpaca/context-store/internal/testkit/memnet"
 )
 
 // readsOfAllShards are a user's list, search and recall.

@@ -3,7 +3,7 @@ package sample
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 func TestPasses(t *testing.T) { t.Log("output of a success") }

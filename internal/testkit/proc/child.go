@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
 // Child is a running server.

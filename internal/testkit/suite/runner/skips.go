@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 const module = "github.com/fastpaca/context-store/"

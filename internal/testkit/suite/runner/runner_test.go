@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 
 	"github.com/stretchr/testify/require"
 )
 
-const sample = "internal/suite/runner/testdata/sample"
+const sample = "internal/testkit/suite/runner/testdata/sample"
 
 // runSample returns the log of a real `go test` of the sample package.
 func runSample(t *testing.T, all string) string { return goTest(t, all, "./"+sample) }
@@ -21,7 +21,7 @@ func runSample(t *testing.T, all string) string { return goTest(t, all, "./"+sam
 // goTest returns the log of `go test` in the root of the module.
 func goTest(t *testing.T, all string, args ...string) string {
 	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off"}, args...)...)
-	cmd.Dir = "../../.."
+	cmd.Dir = "../../../.."
 	cmd.Env = append(os.Environ(), suite.Variable+"="+all)
 	events, err := cmd.Output()
 	require.NoError(t, err)
@@ -38,7 +38,7 @@ func TestFailuresAreShown(t *testing.T) {
 		"=== FAIL: wal TestShort (1s)\nwhy\nDONE 2 tests, 2 failures in 2s\nmake: *** [Makefile:2: race] Error 1\n" +
 		strings.Repeat("PASS quiet\n", 100) + "DONE 100 tests in 1s\n"
 	require.NoError(t, os.WriteFile(log, []byte(text), 0o644))
-	out, err := exec.Command("../../../.ci/failures", log).Output()
+	out, err := exec.Command("../../../../.ci/failures", log).Output()
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)unused.*TestLong.*first.*lines left out.*last.*TestShort.*why`, string(out))
 	require.NotContains(t, string(out), "quiet")

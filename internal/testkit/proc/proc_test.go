@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/testos"
+	"github.com/fastpaca/context-store/internal/testkit/testos"
 	"github.com/stretchr/testify/require"
 )
 
