@@ -40,13 +40,16 @@ $(BIN):
 	$(MAKE) build
 
 # systemd reads units below /usr and /usr/local only. A configuration that is there stays.
-install: $(BIN) ## install what make build built, below PREFIX (/usr/local), with the systemd unit
+install: $(BIN) ## install what make build built, below PREFIX (/usr/local), with the manual and the systemd units
 	install -d '$(DESTDIR)$(PREFIX)/bin'
 	install -m 0755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/fastpaca'
+	install -d '$(DESTDIR)$(PREFIX)/share/doc/fastpaca/docs'
+	install -m 0644 README.md CHANGELOG.md PERF.md '$(DESTDIR)$(PREFIX)/share/doc/fastpaca'
+	install -m 0644 docs/* '$(DESTDIR)$(PREFIX)/share/doc/fastpaca/docs'
 ifneq ($(and $(filter Linux,$(shell uname)),$(filter /usr /usr/local,$(PREFIX))),)
 	install -d '$(DESTDIR)$(PREFIX)/lib/systemd/system' '$(DESTDIR)/etc/fastpaca'
 	for unit in fastpaca.service fastpaca-backup.service fastpaca-backup.timer; do \
-		sed 's|/usr/local/bin/|$(PREFIX)/bin/|' deploy/$$unit >'$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit && \
+		sed 's|/usr/local/|$(PREFIX)/|' deploy/$$unit >'$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit && \
 		chmod 0644 '$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit || exit 1; \
 	done
 	test -e '$(DESTDIR)/etc/fastpaca/fastpaca.env' || install -m 0640 deploy/fastpaca.env '$(DESTDIR)/etc/fastpaca/fastpaca.env'

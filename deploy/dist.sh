@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes a release into DIR: for each target an archive with binary, licence and README, for Linux
+# Writes a release into DIR: for each target an archive with binary, licence and manual, for Linux
 # also a .deb and an .rpm, then the Helm chart, and the checksums of all. The same commit gives the
 # same bytes.
 # `make dist` calls it.
@@ -19,13 +19,13 @@ export SOURCE_DATE_EPOCH VERSION STAGE
 
 run_make() { ${MAKE:-make} --no-print-directory "$@" VERSION="$linked" BIN="$STAGE/fastpaca" PREFIX=/usr DESTDIR="$STAGE/root"; }
 
-cp LICENSE README.md "$STAGE"
+cp -R LICENSE README.md CHANGELOG.md PERF.md docs "$STAGE"
 for target in "$@"; do
 	os=${target%/*}
 	export ARCH="${target#*/}"
 	GOOS=$os GOARCH=$ARCH run_make build
-	tar --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$STAGE" \
-		-czf "$out/fastpaca_${VERSION}_${os}_$ARCH.tar.gz" fastpaca LICENSE README.md
+	tar --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --sort=name --mode=u=rwX,go=rX -C "$STAGE" \
+		-czf "$out/fastpaca_${VERSION}_${os}_$ARCH.tar.gz" fastpaca LICENSE README.md CHANGELOG.md PERF.md docs
 	if [ "$os" = linux ]; then
 		run_make install
 		for format in deb rpm; do

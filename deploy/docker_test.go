@@ -173,5 +173,10 @@ func TestMakeInstall(t *testing.T) {
 	require.NoError(t, os.WriteFile(conf, []byte("FASTPACA_LISTEN=:4000\n"), 0o640))
 	install("/usr")
 	require.Contains(t, read(t, filepath.Join(dest, "usr/lib/systemd/system/fastpaca.service")), "\nExecStart=/usr/bin/fastpaca server\n")
+	for _, unit := range []string{"fastpaca.service", "fastpaca-backup.service", "fastpaca-backup.timer"} {
+		_, rest, _ := strings.Cut(read(t, filepath.Join(dest, "usr/lib/systemd/system", unit)), "\nDocumentation=file:/usr/share/")
+		page, _, _ := strings.Cut(rest, "\n")
+		require.FileExists(t, filepath.Join(dest, "usr/share", page), unit)
+	}
 	require.Equal(t, "FASTPACA_LISTEN=:4000\n", read(t, conf))
 }

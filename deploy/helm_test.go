@@ -69,7 +69,7 @@ func conform(t *testing.T, objects string) (string, error) {
 	return string(out), err
 }
 
-// everything sets each value of the chart, except restore, to something else than its default.
+// everything sets each value of the chart, except restore and those of helm_monitoring_test.go, to something else than its default.
 const everything = `
 replicas: 5
 image: {repository: registry.local/fastpaca, tag: v1, pullPolicy: Always, pullSecrets: [registry]}

@@ -120,6 +120,7 @@ func TestDebianPackage(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, found, 1)
 		packages[i] = read(t, found[0])
+		requireManual(t, dist)
 		require.NoError(t, os.RemoveAll(dist))
 	}
 
@@ -211,4 +212,27 @@ func TestRPMScripts(t *testing.T) {
 	f("/before-remove.sh 0", "disable")
 	require.Contains(t, f("/after-remove.sh 0"), "the conversations are still in /var/lib/fastpaca")
 	require.True(t, h.exists("/var/lib/fastpaca/node.json"))
+}
+
+// requireManual checks that the archive, the deb and the rpm in dist each contain all of docs/.
+func requireManual(t *testing.T, dist string) {
+	t.Helper()
+	list := func(command string) string {
+		cmd := exec.Command("sh", "-ec", command)
+		cmd.Dir = dist
+		out, err := cmd.Output()
+		require.NoError(t, err, command)
+		return string(out)
+	}
+	archive := list("tar -tzf *.tar.gz")
+	deb := list("dpkg-deb --contents *.deb")
+	rpm := list("cat *.rpm") // its header has the names of directories and of files, uncompressed
+	require.True(t, strings.Contains(rpm, "/usr/share/doc/fastpaca/docs/\x00"), "the rpm lacks docs/")
+	pages, err := os.ReadDir("../docs")
+	require.NoError(t, err)
+	for _, page := range pages {
+		require.Contains(t, archive, "\ndocs/"+page.Name()+"\n")
+		require.Contains(t, deb, "./usr/share/doc/fastpaca/docs/"+page.Name()+"\n")
+		require.True(t, strings.Contains(rpm, "\x00"+page.Name()+"\x00"), "the rpm lacks %s", page.Name())
+	}
 }

@@ -75,7 +75,7 @@ func TestAlerts(t *testing.T) {
 	manual := read(t, "../docs/monitoring.md")
 	for _, a := range alerts(t) {
 		require.Contains(t, []string{"critical", "warning"}, a.Labels["severity"], a.Alert)
-		require.Equal(t, "https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#"+strings.ToLower(a.Alert),
+		require.Equal(t, "docs/monitoring.md#"+strings.ToLower(a.Alert),
 			a.Annotations["runbook_url"])
 		require.Contains(t, manual, "\n### "+a.Alert+"\n")
 	}

@@ -6,7 +6,6 @@ version: ${VERSION}
 version_schema: semver
 section: database
 maintainer: Fastpaca <fastpaca@users.noreply.github.com>
-homepage: https://github.com/fastpaca/context-store
 license: Apache-2.0
 description: |
   Context store for LLM applications
@@ -20,7 +19,10 @@ contents:
   # Not for everybody to read: it holds keys. systemd reads it as root.
   - {src: deploy/fastpaca.env, dst: /etc/fastpaca/fastpaca.env, type: config|noreplace, file_info: {mode: 0640}}
   - {src: LICENSE, dst: /usr/share/doc/fastpaca/copyright, file_info: {mode: 0644}}
-  - {src: README.md, dst: /usr/share/doc/fastpaca/README.md, file_info: {mode: 0644}}
+  # The manual, which the units and the server's messages name.
+  - {src: "${STAGE}/root/usr/share/doc/fastpaca/*.md", dst: /usr/share/doc/fastpaca/, expand: true, file_info: {mode: 0644}}
+  - {dst: /usr/share/doc/fastpaca/docs, type: dir, file_info: {mode: 0755}}
+  - {src: "${STAGE}/root/usr/share/doc/fastpaca/docs/*", dst: /usr/share/doc/fastpaca/docs/, expand: true, file_info: {mode: 0644}}
 
 rpm:
   buildhost: localhost # the default is the name of the machine, in every package

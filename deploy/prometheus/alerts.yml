@@ -1,6 +1,7 @@
 # Alerts of the Fastpaca Context Store. Load them with rule_files, as prometheus.yml here does.
 #
-# For the Prometheus operator, with the labels that your Prometheus selects:
+# For the Prometheus operator, set prometheusRule.enabled in the Helm chart. Without the chart, run
+# this with the labels that your Prometheus selects:
 #
 #   { echo 'apiVersion: monitoring.coreos.com/v1'
 #     echo 'kind: PrometheusRule'
@@ -14,7 +15,7 @@
 # An incident pages once: the page for a cause holds back those for its symptoms. Causes come first,
 # so keep the rules in one group and in this order.
 #
-# Point each runbook_url at your copy of docs/monitoring.md, which shows how.
+# Each runbook_url names a section of the manual. docs/monitoring.md shows how to make it a link.
 #
 # The nodes of one cluster have the same job and namespace. A job with two clusters hides the
 # faults of one behind the other.
@@ -30,7 +31,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node of {{ $labels.job }} is ready. Conversations can be neither read nor written.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaunavailable
+          runbook_url: docs/monitoring.md#fastpacaunavailable
 
       # With more than three nodes, the survivors of two failures stay ready for the other shards.
       # The minimum ignores a scrape that catches the elections of a hand-over.
@@ -40,7 +41,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} of the 256 shards of {{ $labels.job }} have no leader. Their conversations are unavailable."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacashardsunavailable
+          runbook_url: docs/monitoring.md#fastpacashardsunavailable
 
       # Replicas grow alike: where one disk is full, the next is soon. So it fires once for a
       # cluster. For routes, it has the labels of the first full node. It takes them from its own
@@ -55,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The log is out of disk space on {{ $value }} of the nodes of {{ $labels.job }}, first on {{ $labels.instance }}. A full node rejects appends.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
+          runbook_url: docs/monitoring.md#fastpacadiskfull
 
       # A page has reported that the store fails requests. One full disk of three fails none. The
       # two minutes let the rates of errors fall after the repair.
@@ -96,7 +97,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no node to spare. One more loss makes conversations unavailable."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
+          runbook_url: docs/monitoring.md#fastpacanosparenode
 
       # A revoked key has the status 401, and an error within a stream 200, so FastpacaErrors sees
       # neither. SDKs retry the occasional error of a provider. The calls to one that hangs may
@@ -112,7 +113,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Many model calls of {{ $labels.job }} fail."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamodelcallsfailing
+          runbook_url: docs/monitoring.md#fastpacamodelcallsfailing
 
       # FastpacaModelCallsFailing has paged, or is about to: its higher limit makes it later than
       # FastpacaErrors. If it keeps hovering at that limit, it holds nothing back.
@@ -139,7 +140,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Model calls of {{ $labels.job }} begin, but few replies complete."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
+          runbook_url: docs/monitoring.md#fastpacanoreplies
 
       # Single errors are elections, which clients retry. Load balancers get 503 from
       # /health/ready, so only the API counts. The 503s of a caller that exceeds its own share are
@@ -157,7 +158,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
+          runbook_url: docs/monitoring.md#fastpacaerrors
 
       # Other replicas repair a context sooner. FastpacaDiskErrors reports that.
       - alert: FastpacaCorruption
@@ -167,7 +168,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has corrupt conversations that it cannot repair."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacorruption
+          runbook_url: docs/monitoring.md#fastpacacorruption
 
       # The others report a node that is gone, with its name as peer. A node that runs reports
       # itself. Ten minutes are enough to restart one with a long log.
@@ -179,7 +180,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ or $labels.peer $labels.instance }} is down or not ready."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
+          runbook_url: docs/monitoring.md#fastpacanodedown
 
       # Each return of a node in a crash loop resets FastpacaNodeDown. An upgrade, its rollback and
       # another attempt are three starts. Other programs have the first metric too.
@@ -188,7 +189,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has restarted {{ $value }} times within an hour."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoderestarting
+          runbook_url: docs/monitoring.md#fastpacanoderestarting
 
       # Clients notice little, since the other nodes lead. The two minutes bridge the short times
       # in which a node that keeps relapsing is fit.
@@ -198,7 +199,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is unfit to lead: {{ $labels.reason }}."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
+          runbook_url: docs/monitoring.md#fastpacanodeunfit
 
       # Also for a single node, and for disks that are all slow, which make no node unfit.
       - alert: FastpacaDiskSlow
@@ -207,7 +208,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow to {{ $labels.operation }}."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskslow
+          runbook_url: docs/monitoring.md#fastpacadiskslow
 
       - alert: FastpacaDiskFilling
         expr: fastpaca_disk_free_bytes / fastpaca_disk_size_bytes < 0.15
@@ -215,7 +216,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfilling
+          runbook_url: docs/monitoring.md#fastpacadiskfilling
 
       # From 75% on, idle contexts leave memory within seconds. More than that is in use.
       - alert: FastpacaMemoryFilling
@@ -224,7 +225,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% appends wait."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
+          runbook_url: docs/monitoring.md#fastpacamemoryfilling
 
       # The index grows over months. At half of the limit, the active contexts have half of their memory left.
       - alert: FastpacaIndexGrowing
@@ -233,7 +234,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The index of stored contexts takes {{ $value | humanizePercentage }} of the memory limit of {{ $labels.instance }}.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexgrowing
+          runbook_url: docs/monitoring.md#fastpacaindexgrowing
 
       # Each replica knows of an unfinished erasure, so it counts once for the cluster.
       - alert: FastpacaErasureLate
@@ -242,14 +243,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Purged or expired data is still not erased {{ $value | humanizeDuration }} after its deadline.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerasurelate
+          runbook_url: docs/monitoring.md#fastpacaerasurelate
 
       - alert: FastpacaIndexMismatch
         expr: increase(fastpaca_idle_misjudged_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} took data in use for garbage, and has kept it."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexmismatch
+          runbook_url: docs/monitoring.md#fastpacaindexmismatch
 
       # One failure is enough: a healthy disk has none.
       - alert: FastpacaDiskErrors
@@ -261,7 +262,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not write or read files of its data directory."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
+          runbook_url: docs/monitoring.md#fastpacadiskerrors
 
       # Appends take milliseconds; people notice half a second. With less than one request a
       # second, a single slow one would decide.
@@ -275,7 +276,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One in a hundred appends to {{ $labels.job }} takes {{ $value | humanizeDuration }} or more.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaslow
+          runbook_url: docs/monitoring.md#fastpacaslow
 
       # Some hundred entries are normal under load. A node that stays behind does not protect the
       # newest writes.
@@ -287,7 +288,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} is up, but {{ $value }} log entries behind."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacareplicabehind
+          runbook_url: docs/monitoring.md#fastpacareplicabehind
 
       - alert: FastpacaStreamsRefused
         expr: increase(fastpaca_stream_rejected_total[5m]) > 0
@@ -295,7 +296,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects streams, because too many are open."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastreamsrefused
+          runbook_url: docs/monitoring.md#fastpacastreamsrefused
 
       # A failing summarizer backs off to one call in five minutes.
       - alert: FastpacaSummariesFailing
@@ -306,7 +307,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Most summaries of {{ $labels.job }} fail."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacasummariesfailing
+          runbook_url: docs/monitoring.md#fastpacasummariesfailing
 
       - alert: FastpacaCallerThrottled
         expr: |
@@ -315,7 +316,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A caller keeps exceeding its share of {{ $labels.instance }}."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacallerthrottled
+          runbook_url: docs/monitoring.md#fastpacacallerthrottled
 
       # The restart of a database is over sooner. Messages wait on the nodes meanwhile.
       - alert: FastpacaArchiveFailing
@@ -328,7 +329,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The archive does not accept all messages or purges of {{ $labels.instance }}.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
+          runbook_url: docs/monitoring.md#fastpacaarchivefailing
 
       # certbot and cert-manager renew 30 days before the end. For certificates that live for
       # days, lower the number.
@@ -338,7 +339,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacertificateends
+          runbook_url: docs/monitoring.md#fastpacacertificateends
 
       # For a daily backup. A store that was never backed up reports -1.
       - alert: FastpacaBackupOld
@@ -347,7 +348,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The newest backup is older than 26 hours.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupold
+          runbook_url: docs/monitoring.md#fastpacabackupold
 
       # The age is -1 until the first backup, so FastpacaBackupOld cannot see this.
       - alert: FastpacaBackupMissing
@@ -356,7 +357,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store has never been backed up.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupmissing
+          runbook_url: docs/monitoring.md#fastpacabackupmissing
 
       # Nothing expires and nothing is archived meanwhile.
       - alert: FastpacaStandby
@@ -365,4 +366,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store is in standby, and waits for its promotion.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastandby
+          runbook_url: docs/monitoring.md#fastpacastandby

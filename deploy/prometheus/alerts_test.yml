@@ -96,7 +96,7 @@ tests:
           - exp_labels: {severity: critical, job: five}
             exp_annotations:
               summary: 74 of the 256 shards of five have no leader. Their conversations are unavailable.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacashardsunavailable
+              runbook_url: docs/monitoring.md#fastpacashardsunavailable
 
   - name: FastpacaUnavailable, all nodes of one of two clusters are away or not ready
     interval: 1m
@@ -115,7 +115,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, job: fastpaca}
             exp_annotations:
               summary: No node of fastpaca is ready. Conversations can be neither read nor written.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaunavailable
+              runbook_url: docs/monitoring.md#fastpacaunavailable
       - {alertname: FastpacaNoSpareNode, eval_time: 21m}
 
   - name: FastpacaNoSpareNode, a node of three is lost; of four, and of two, that is no reason to get up
@@ -148,7 +148,7 @@ tests:
           - exp_labels: {severity: critical, job: three}
             exp_annotations:
               summary: three has no node to spare. One more loss makes conversations unavailable.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
+              runbook_url: docs/monitoring.md#fastpacanosparenode
 
   - name: FastpacaDiskFull
     interval: 1m
@@ -163,7 +163,7 @@ tests:
           - exp_labels: {severity: critical, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The log is out of disk space on 1 of the nodes of fastpaca, first on n1. A full node rejects appends.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
+              runbook_url: docs/monitoring.md#fastpacadiskfull
 
   - name: FastpacaDiskFull keeps the labels of the first full node until all have space
     interval: 1m
@@ -198,11 +198,11 @@ tests:
           - exp_labels: {severity: critical, job: share}
             exp_annotations:
               summary: 1.5% of the requests to share fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
+              runbook_url: docs/monitoring.md#fastpacaerrors
           - exp_labels: {severity: critical, job: few}
             exp_annotations:
               summary: 15% of the requests to few fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
+              runbook_url: docs/monitoring.md#fastpacaerrors
 
   - name: FastpacaNodeDown, one that nobody reaches and one that says so itself
     interval: 1m
@@ -221,11 +221,11 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, peer: n3}
             exp_annotations:
               summary: n3 is down or not ready.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
+              runbook_url: docs/monitoring.md#fastpacanodedown
           - exp_labels: {severity: warning, job: fastpaca, instance: n4}
             exp_annotations:
               summary: n4 is down or not ready.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
+              runbook_url: docs/monitoring.md#fastpacanodedown
 
   - name: FastpacaNodeRestarting, at the fourth restart, and not for other programs
     interval: 1m
@@ -241,7 +241,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 has restarted 4 times within an hour.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoderestarting
+              runbook_url: docs/monitoring.md#fastpacanoderestarting
 
   - name: FastpacaNodeUnfit, n1 keeps relapsing; n2 has recovered
     interval: 1m
@@ -256,7 +256,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1, reason: slow}
             exp_annotations:
               summary: "n1 is unfit to lead: slow."
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
+              runbook_url: docs/monitoring.md#fastpacanodeunfit
 
   - name: FastpacaDiskSlow, n1 is throttled; n2 has stalled once; n3 is below the limit
     interval: 1m
@@ -272,7 +272,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1, operation: read}
             exp_annotations:
               summary: "The disk of n1 is slow to read."
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskslow
+              runbook_url: docs/monitoring.md#fastpacadiskslow
 
   - name: FastpacaDiskFilling
     interval: 1m
@@ -289,7 +289,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The disk of n1 has 10% left.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfilling
+              runbook_url: docs/monitoring.md#fastpacadiskfilling
 
   - name: FastpacaMemoryFilling
     interval: 1m
@@ -306,7 +306,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 uses 90% of its memory for messages. At 100% appends wait.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
+              runbook_url: docs/monitoring.md#fastpacamemoryfilling
 
   - name: FastpacaIndexGrowing
     interval: 1m
@@ -323,7 +323,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The index of stored contexts takes 55% of the memory limit of n1.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexgrowing
+              runbook_url: docs/monitoring.md#fastpacaindexgrowing
 
   - name: FastpacaErasureLate, unless the deadline is long
     interval: 1m
@@ -340,7 +340,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca}
             exp_annotations:
               summary: Purged or expired data is still not erased 21m 0s after its deadline.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerasurelate
+              runbook_url: docs/monitoring.md#fastpacaerasurelate
 
   - name: FastpacaIndexMismatch
     interval: 1m
@@ -354,7 +354,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 took data in use for garbage, and has kept it.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexmismatch
+              runbook_url: docs/monitoring.md#fastpacaindexmismatch
 
   - name: FastpacaDiskErrors, one failure of each kind
     interval: 1m
@@ -370,15 +370,15 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
+              runbook_url: docs/monitoring.md#fastpacadiskerrors
           - exp_labels: {severity: warning, job: fastpaca, instance: n2}
             exp_annotations:
               summary: n2 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
+              runbook_url: docs/monitoring.md#fastpacadiskerrors
           - exp_labels: {severity: warning, job: fastpaca, instance: n3}
             exp_annotations:
               summary: n3 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
+              runbook_url: docs/monitoring.md#fastpacadiskerrors
       - {alertname: FastpacaDiskErrors, eval_time: 41m}
 
   - name: FastpacaSlow, from the fifth minute on; not for a fast store, nor for one with little to do
@@ -404,7 +404,7 @@ tests:
           - exp_labels: {severity: warning, job: slow}
             exp_annotations:
               summary: One in a hundred appends to slow takes 995ms or more.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaslow
+              runbook_url: docs/monitoring.md#fastpacaslow
 
   - name: FastpacaReplicaBehind, n3; n4 is not far behind, n5 is down
     interval: 1m
@@ -424,7 +424,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, peer: n3}
             exp_annotations:
               summary: n3 is up, but 15000 log entries behind.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacareplicabehind
+              runbook_url: docs/monitoring.md#fastpacareplicabehind
 
   - name: FastpacaStreamsRefused, again and again; a rush after a restart is over soon
     interval: 1m
@@ -439,7 +439,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 rejects streams, because too many are open.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastreamsrefused
+              runbook_url: docs/monitoring.md#fastpacastreamsrefused
 
   - name: FastpacaArchiveFailing, for each reason; n5 sees a restart of the database
     interval: 1m
@@ -457,19 +457,19 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The archive does not accept all messages or purges of n1.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
+              runbook_url: docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n2}
             exp_annotations:
               summary: The archive does not accept all messages or purges of n2.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
+              runbook_url: docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n3}
             exp_annotations:
               summary: The archive does not accept all messages or purges of n3.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
+              runbook_url: docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n4}
             exp_annotations:
               summary: The archive does not accept all messages or purges of n4.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
+              runbook_url: docs/monitoring.md#fastpacaarchivefailing
 
   - name: FastpacaCertificateEnds, in ten days; n2 has twenty
     interval: 1m
@@ -484,7 +484,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: A TLS certificate of n1 expires in 10d 0h 0m 0s.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacertificateends
+              runbook_url: docs/monitoring.md#fastpacacertificateends
 
   - name: FastpacaBackupOld, after 27 hours; the other stores have 24
     interval: 1m
@@ -500,7 +500,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, job: fastpaca}
             exp_annotations:
               summary: The newest backup is older than 26 hours.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupold
+              runbook_url: docs/monitoring.md#fastpacabackupold
 
   - name: FastpacaBackupMissing, after 26 hours; the other stores have a backup
     interval: 5m
@@ -516,7 +516,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, job: fastpaca}
             exp_annotations:
               summary: The store has never been backed up.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupmissing
+              runbook_url: docs/monitoring.md#fastpacabackupmissing
 
   - name: FastpacaStandby, in one of three stores
     interval: 1m
@@ -532,7 +532,7 @@ tests:
           - exp_labels: {severity: warning, namespace: a, job: fastpaca}
             exp_annotations:
               summary: The store is in standby, and waits for its promotion.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastandby
+              runbook_url: docs/monitoring.md#fastpacastandby
 
   - name: FastpacaModelCallsFailing, but not for users who cancel
     interval: 1m
@@ -551,11 +551,11 @@ tests:
           - exp_labels: {severity: critical, job: share}
             exp_annotations:
               summary: Many model calls of share fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamodelcallsfailing
+              runbook_url: docs/monitoring.md#fastpacamodelcallsfailing
           - exp_labels: {severity: critical, job: few}
             exp_annotations:
               summary: Many model calls of few fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamodelcallsfailing
+              runbook_url: docs/monitoring.md#fastpacamodelcallsfailing
 
   - name: FastpacaNoReplies, when the provider hangs
     interval: 1m
@@ -576,11 +576,11 @@ tests:
           - exp_labels: {severity: critical, job: share}
             exp_annotations:
               summary: Model calls of share begin, but few replies complete.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
+              runbook_url: docs/monitoring.md#fastpacanoreplies
           - exp_labels: {severity: critical, job: few}
             exp_annotations:
               summary: Model calls of few begin, but few replies complete.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
+              runbook_url: docs/monitoring.md#fastpacanoreplies
 
   - name: FastpacaNoReplies, ten minutes after the last reply, but not when traffic falls
     interval: 1m
@@ -598,7 +598,7 @@ tests:
           - exp_labels: {severity: critical, job: hangs}
             exp_annotations:
               summary: Model calls of hangs begin, but few replies complete.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
+              runbook_url: docs/monitoring.md#fastpacanoreplies
 
   - name: FastpacaCorruption, unless it is repaired
     interval: 1m
@@ -613,7 +613,7 @@ tests:
           - exp_labels: {severity: critical, job: stays, instance: n1}
             exp_annotations:
               summary: n1 has corrupt conversations that it cannot repair.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacorruption
+              runbook_url: docs/monitoring.md#fastpacacorruption
 
   - name: FastpacaDiskErrors, after a repair
     interval: 1m
@@ -630,11 +630,11 @@ tests:
           - exp_labels: {severity: warning, job: idle, instance: n1}
             exp_annotations:
               summary: n1 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
+              runbook_url: docs/monitoring.md#fastpacadiskerrors
           - exp_labels: {severity: warning, job: history, instance: n1}
             exp_annotations:
               summary: n1 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
+              runbook_url: docs/monitoring.md#fastpacadiskerrors
 
   - name: FastpacaSummariesFailing, but not for discarded ones
     interval: 1m
@@ -651,7 +651,7 @@ tests:
           - exp_labels: {severity: warning, job: most}
             exp_annotations:
               summary: Most summaries of most fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacasummariesfailing
+              runbook_url: docs/monitoring.md#fastpacasummariesfailing
 
   - name: FastpacaCallerThrottled, which is no FastpacaErrors
     interval: 1m
@@ -667,5 +667,5 @@ tests:
           - exp_labels: {severity: warning, job: full, instance: n1}
             exp_annotations:
               summary: A caller keeps exceeding its share of n1.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacallerthrottled
+              runbook_url: docs/monitoring.md#fastpacacallerthrottled
       - {alertname: FastpacaErrors, eval_time: 16m}

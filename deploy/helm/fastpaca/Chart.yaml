@@ -6,4 +6,3 @@ version: 0.10.0
 # The image's tag, unless image.tag is set. With latest, a pod that restarts could upgrade alone.
 appVersion: v0.10.0
 kubeVersion: ">=1.27.0-0" # keeps the claims of pods that are scaled away
-home: https://github.com/fastpaca/context-store

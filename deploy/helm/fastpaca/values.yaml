@@ -124,6 +124,20 @@ serviceMonitor:
   # To keep chat ids out of Prometheus: [{sourceLabels: [context_id], regex: .+, action: drop}]
   metricRelabelings: []
 
+# The alerts of docs/monitoring.md, for the Prometheus operator. They cover every cluster that
+# Prometheus scrapes, so enable them in one release only.
+prometheusRule:
+  enabled: false
+  labels: {} # as for serviceMonitor
+
+# The dashboard, as a ConfigMap with the label grafana_dashboard, which Grafana's sidecar loads.
+dashboard:
+  enabled: false
+
+# Alerts, dashboard and notes name pages of the manual. To make those links, set this to the URL of
+# the directory that contains your copy of docs/, such as https://git.example.com/fastpaca/blob/main
+manualUrl: ""
+
 # DoNotSchedule: a pod waits rather than share a machine, or fill zones unevenly. ScheduleAnyway:
 # it shares. Zones must be near, because every write crosses them.
 spread:

@@ -90,3 +90,8 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- fail "archive.s3.bucket is empty: name a bucket that exists" }}
 {{- end }}
 {{- end }}
+
+{{/* What precedes the name of a page, such as docs/backup.md: manualUrl with one slash, or nothing. */}}
+{{- define "fastpaca.manual" -}}
+{{- with .Values.manualUrl }}{{ trimSuffix "/" . }}/{{ end }}
+{{- end }}
