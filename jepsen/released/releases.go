@@ -21,6 +21,7 @@ var Releases = []Release{
 	{Commit: "1b13e5f", Rules: state.RulesAge},
 	{Commit: "1acf861", Rules: state.RulesAge},
 	{Commit: "ae2b174", Rules: state.RulesParts},
+	{Commit: "c14e1e01", Rules: state.RulesParts},
 }
 
 // Newest returns the newest release.
