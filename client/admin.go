@@ -135,6 +135,10 @@ type Node struct {
 	Zone     string  `json:"zone,omitempty"`
 	// DrainWarning is set if a drain would leave shards with fewer than three live copies.
 	DrainWarning string `json:"drain_warning,omitempty"`
+	// Rejected is "secret" or "tls" if the node runs, but new connections to it fail for that reason.
+	Rejected string `json:"rejected,omitempty"`
+	// Warnings are faults of its set-up, as sentences.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Shards are sums over all shards.

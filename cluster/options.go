@@ -45,6 +45,8 @@ type Options struct {
 	MayRejoin bool
 	// TLS is nil without TLS between nodes; see peer.Config.
 	TLS func(host string) *tls.Config
+	// Warnings returns sentences about faults of this node's set-up, for the status. May be nil.
+	Warnings func() []string
 	// HoldRules keeps the rules of the shards as they are, for the whole cluster, so that its nodes
 	// can go back to the build before.
 	HoldRules bool

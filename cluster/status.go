@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
@@ -33,10 +34,14 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 	var stopped map[uint64][]uint32
 	var asked sync.WaitGroup
 	asked.Go(func() { stopped = n.askStopped(m, pm) })
+	var warnings map[uint64][]string
+	asked.Go(func() { warnings = n.askWarnings(m, pm) })
 	all := n.collect(m, callWait)
 	asked.Wait()
 	known := n.known(m)
 	s := newSummary(known, all, stopped)
+	s.warnings = warnings
+	s.rejection = n.transport.Rejection
 	dst = appendName(append(dst, `,"cluster_id":`...), m.clusterID)
 	dst = append(dst, `,"coordinator":`...)
 	dst = appendNode(dst, pm, place.Coordinator(pm, known.Up))
@@ -111,6 +116,9 @@ type summary struct {
 	moving   []uint32
 	withLead int
 	maxLag   uint64
+
+	warnings  map[uint64][]string
+	rejection func(id uint64) peer.Rejection
 }
 
 func newSummary(known *steer.Node, all *steer.Reports, stopped map[uint64][]uint32) *summary {
@@ -168,6 +176,7 @@ func (s *summary) appendNode(dst []byte, x *place.Node, known *steer.Node) []byt
 	if warning := drainWarning(known, x.Name); warning != "" && x.State == place.Active {
 		dst = appendName(append(dst, `,"drain_warning":`...), warning)
 	}
+	dst = appendTroubles(dst, s.rejection(x.ID), s.warnings[x.ID])
 	dst = appendName(append(dst, `,"incarnation":`...), x.Incarnation)
 	dst = appendInt(dst, `,"replicas":`, uint64(s.replicas[x.ID]))
 	dst = appendInt(dst, `,"leading":`, uint64(s.leading[x.ID]))

@@ -100,6 +100,12 @@ const (
 	//	response: steer.ReleaseStep u8
 	KindRelease uint8 = 19
 
+	// KindWarnings requests a node's warnings for the status. An older node (up to 0.10.0) counts as
+	// having none.
+	//
+	//	response: []string in JSON
+	KindWarnings uint8 = 20
+
 	// KindFeed requests the changes of some shards. Request and response are farAsk and farAnswer in
 	// JSON. Feeds exist only once no member is older (state.RulesLive).
 	KindFeed uint8 = 30

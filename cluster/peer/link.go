@@ -81,6 +81,9 @@ func (l *link) once() (up bool, err error) {
 	defer l.wanted.Store(l.lane != laneLarge)
 	addr := *p.addr.Load()
 	c, _, err := t.connect(p.ctx, addr, l.lane, &p.Peer)
+	if l.lane == laneControl {
+		p.noteDial(addr, err)
+	}
 	if err != nil {
 		l.failed(addr, err)
 		return false, err

@@ -26,6 +26,8 @@ type peer struct {
 	inData atomic.Pointer[session] // inbound[laneData], for readers without mu
 	left   atomic.Bool             // answers were left for Flush
 
+	rejections rejections
+
 	apart      apart
 	detours    detours
 	takesApart atomic.Bool // it said so when this node last dialed it
@@ -50,6 +52,9 @@ func (p *peer) start() {
 	p.t.goLocked(p.control.run)
 	p.t.goLocked(p.data.run)
 	p.t.goLocked(p.large.run)
+	if p.t.cfg.TLS != nil {
+		p.t.goLocked(p.keepRechecking)
+	}
 }
 
 // stop ends all connections of the peer; it does not wait for their goroutines.

@@ -23,6 +23,7 @@ type PeerStats struct {
 	Heard     time.Duration // since a byte came of it; negative: never
 	Queued    int           // bytes that wait for the data lane
 	Snapshots int           // to it, waiting or under way
+	Rejection Rejection     // as Transport.Rejection
 }
 
 // Stats is what metrics and status need. Counters start with New.
@@ -100,6 +101,7 @@ func (p *peer) stats(now int64) PeerStats {
 	if h := p.heard.Load(); h != 0 {
 		x.Heard = time.Duration(max(now-h, 0))
 	}
+	x.Rejection = p.rejections.current()
 	x.Connected = p.data.session.Load() != nil && p.control.session.Load() != nil
 	if data := p.shared(); data != nil {
 		data.mu.Lock()

@@ -102,7 +102,7 @@ func hostOf(addr string) string {
 func requestUpgrade(c net.Conn, addr string) error {
 	if _, err := io.WriteString(c, "GET "+UpgradePath+" HTTP/1.1\r\nHost: "+addr+
 		"\r\nConnection: Upgrade\r\nUpgrade: "+UpgradeProtocol+"\r\n\r\n"); err != nil {
-		return err
+		return failureOf(c, err)
 	}
 	head := make([]byte, 0, maxHeadBytes)
 	for {
@@ -118,9 +118,18 @@ func requestUpgrade(c net.Conn, addr string) error {
 			line, _, _ := bytes.Cut(head, endOfHead[:2])
 			return fmt.Errorf("peer: %s responded to the upgrade with %q: not a fastpaca node of this version", addr, line[:min(len(line), 100)])
 		case err != nil:
-			return unexpected(err)
+			return failureOf(c, unexpected(err))
 		}
 	}
+}
+
+// failureOf returns err of c's first write or read, which include the TLS handshake.
+func failureOf(c net.Conn, err error) error {
+	_, encrypted := c.(*tls.Conn)
+	if encrypted {
+		return markTLS(err)
+	}
+	return err
 }
 
 var (

@@ -144,7 +144,10 @@ func (st *clusterStatus) print(w io.Writer) {
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		state := n.State
-		if !n.Alive && state != "removed" {
+		switch {
+		case n.Rejected != "":
+			state += ", rejected (" + n.Rejected + ")"
+		case !n.Alive && state != "removed":
 			state += ", down"
 		}
 		if n.Unfit != "" {
@@ -172,6 +175,7 @@ func (st *clusterStatus) print(w io.Writer) {
 		fmt.Fprintf(w, "without a leader: %s\n", some(leaderless, " "))
 	}
 	st.printHalted(w)
+	st.printWarnings(w)
 	var moves []string
 	for i := range st.Moves {
 		m := &st.Moves[i]
@@ -181,6 +185,19 @@ func (st *clusterStatus) print(w io.Writer) {
 		fmt.Fprintf(w, "moving:\n%s\n", some(moves, "\n"))
 	}
 	st.printFaults(w)
+}
+
+// printWarnings lists the faults of the nodes' set-up.
+func (st *clusterStatus) printWarnings(w io.Writer) {
+	var lines []string
+	for i := range st.Nodes {
+		for _, warning := range st.Nodes[i].Warnings {
+			lines = append(lines, "  "+st.Nodes[i].Name+": "+warning)
+		}
+	}
+	if len(lines) > 0 {
+		fmt.Fprintf(w, "warnings:\n%s\n", some(lines, "\n"))
+	}
 }
 
 // printHalted names the remedy for shards that have a stopped replica, and no leader to rebuild it.

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/stretchr/testify/require"
 )
@@ -37,6 +38,18 @@ moving:
   shard 8: to c, d
   shard 9: settling on b, a
 `
+
+func TestStatusOfRejectedNode(t *testing.T) {
+	st := clusterStatus{Nodes: []client.Node{
+		{Name: "a", State: "active", Alive: true, Warnings: []string{"new connections to b are rejected"}},
+		{Name: "b", State: "active", Rejected: "secret"},
+	}}
+	var out bytes.Buffer
+	st.print(&out)
+	require.Contains(t, out.String(), "active, rejected (secret)")
+	require.Contains(t, out.String(), "\nwarnings:\n  a: new connections to b are rejected\n")
+	require.NotContains(t, out.String(), "down")
+}
 
 // TestStatusOfRules: a node of commit a39b9c2 says nothing of them, as above.
 func TestStatusOfRules(t *testing.T) {

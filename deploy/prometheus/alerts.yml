@@ -341,6 +341,18 @@ groups:
           summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           runbook_url: docs/monitoring.md#fastpacacertificateends
 
+      # Open connections keep working, so nothing else may be wrong yet. A rotation that follows the
+      # manual causes no rejection, and the files of a renewal arrive within a minute or two.
+      - alert: FastpacaRestartUnsafe
+        expr: |
+          max by (namespace, job) (fastpaca_peer_connect_rejected) == 1
+          or max by (namespace, job) (fastpaca_tls_files_unusable) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The secrets or certificates of {{ $labels.job }} do not fit. A node that restarts may not rejoin.
+          runbook_url: docs/monitoring.md#fastpacarestartunsafe
+
       # For a daily backup. A store that was never backed up reports -1.
       - alert: FastpacaBackupOld
         expr: min by (namespace, job) (fastpaca_backup_age_seconds) > 93600

@@ -486,6 +486,28 @@ tests:
               summary: A TLS certificate of n1 expires in 10d 0h 0m 0s.
               runbook_url: docs/monitoring.md#fastpacacertificateends
 
+  - name: FastpacaRestartUnsafe, once for a cluster; the files of c are complete after two minutes
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_peer_connect_rejected{job="a",instance="n1",peer="n3",reason="tls"}', values: '1x10'}
+      - {series: 'fastpaca_peer_connect_rejected{job="a",instance="n2",peer="n3",reason="tls"}', values: '1x10'}
+      - {series: 'fastpaca_peer_connect_rejected{job="b",instance="n4",peer="n5",reason="tls"}', values: '0x10'}
+      - {series: 'fastpaca_tls_files_unusable{job="b",instance="n4"}', values: '1x10'}
+      - {series: 'fastpaca_tls_files_unusable{job="c",instance="n7"}', values: '1x2 0x8'}
+    alert_rule_test:
+      - {alertname: FastpacaRestartUnsafe, eval_time: 4m}
+      - alertname: FastpacaRestartUnsafe
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a}
+            exp_annotations:
+              summary: The secrets or certificates of a do not fit. A node that restarts may not rejoin.
+              runbook_url: docs/monitoring.md#fastpacarestartunsafe
+          - exp_labels: {severity: warning, job: b}
+            exp_annotations:
+              summary: The secrets or certificates of b do not fit. A node that restarts may not rejoin.
+              runbook_url: docs/monitoring.md#fastpacarestartunsafe
+
   - name: FastpacaBackupOld, after 27 hours; the other stores have 24
     interval: 1m
     input_series:

@@ -79,6 +79,13 @@ func peerMetrics(m *ops.MetricsWriter, p *peer.Stats) {
 	}
 	for i := range p.Peers {
 		x := &p.Peers[i]
+		for _, reason := range []string{peer.RejectedSecret, peer.RejectedTLS} {
+			m.Gauge("fastpaca_peer_connect_rejected{peer="+ops.LabelValue(x.Name)+`,reason="`+reason+`"}`,
+				"1 while a new connection to the running node fails because of the secret or TLS.", bit(x.Rejection.Reason == reason))
+		}
+	}
+	for i := range p.Peers {
+		x := &p.Peers[i]
 		m.Gauge("fastpaca_peer_queued_bytes{peer="+ops.LabelValue(x.Name)+"}", "Bytes that wait to be sent to the node.", float64(x.Queued))
 	}
 }

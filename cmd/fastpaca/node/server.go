@@ -334,7 +334,8 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 		MayRejoin: cfg.expectsPeers, Guessed: cfg.guessed, Zone: cfg.zone, Dial: cfg.build.Dial,
 		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
 		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
-		Standby: cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,
+		Warnings: certs.warnings,
+		Standby:  cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,
 	}
 }
 

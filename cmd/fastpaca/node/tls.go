@@ -24,7 +24,9 @@ type certificates struct {
 
 	current atomic.Pointer[tlsFiles]
 	refused reminder // of files that cannot replace the current ones
-	ending  reminder // of a certificate that ends soon, or has ended
+	// unusable is why the files on disk are not in use; nil if they are.
+	unusable atomic.Pointer[error]
+	ending   reminder // of a certificate that ends soon, or has ended
 }
 
 // tlsFiles is one reading of the files.
@@ -35,6 +37,7 @@ type tlsFiles struct {
 	pool      *x509.CertPool      // nil: the system's authorities
 	lenient   *x509.CertPool      // the same with endedGrace, for other nodes
 	accepting *tls.Config
+	presented []tls.Certificate // when dialing: pair, or none if it is for servers only
 	ends      *x509.Certificate // the first to end, of the node's own and its authority's
 }
 
@@ -109,6 +112,9 @@ func (c *certificates) parse(text tlsContents, sum string) (*tlsFiles, error) {
 		ClientAuth:       tls.RequestClientCert, // which trustClient verifies
 		VerifyConnection: func(s tls.ConnectionState) error { return f.trustClient(s.PeerCertificates, time.Now()) },
 	}
+	if !f.isForServersOnly() {
+		f.presented = []tls.Certificate{pair}
+	}
 	f.ends = f.firstToEnd()
 	return f, nil
 }
@@ -134,7 +140,7 @@ func (c *certificates) dial() func(host string) *tls.Config {
 	return func(host string) *tls.Config {
 		f := c.current.Load()
 		return &tls.Config{
-			ServerName: host, Certificates: []tls.Certificate{f.pair}, MinVersion: tls.VersionTLS12,
+			ServerName: host, Certificates: f.presented, MinVersion: tls.VersionTLS12,
 			// Replaces Go's own check, which knows no grace time.
 			InsecureSkipVerify: true,
 			VerifyConnection: func(s tls.ConnectionState) error {

@@ -69,5 +69,7 @@ func (c *certificates) metrics(m *ops.MetricsWriter) {
 		m.Gauge("fastpaca_tls_certificate_end_timestamp_seconds",
 			"Unix time at which this node's TLS certificate or its CA expires.",
 			float64(c.current.Load().ends.NotAfter.Unix()))
+		m.Gauge("fastpaca_tls_files_unusable", "1 while the changed TLS files are rejected, and the earlier ones stay in use.",
+			bit(c.unusable.Load() != nil))
 	}
 }

@@ -69,10 +69,13 @@ func (d tlsDir) settings() settings {
 // put writes a new certificate of the authority a for a node at host.
 func (d tlsDir) put(t *testing.T, a *authority, name, host string, begins, ends time.Time) {
 	t.Helper()
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: begins, NotAfter: ends,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
+	d.putFor(t, a, name, host, begins, ends, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+}
+
+// putFor is put with a choice of usages.
+func (d tlsDir) putFor(t *testing.T, a *authority, name, host string, begins, ends time.Time, usages ...x509.ExtKeyUsage) {
+	t.Helper()
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: begins, NotAfter: ends, ExtKeyUsage: usages}
 	if ip := net.ParseIP(host); ip != nil {
 		template.IPAddresses = []net.IP{ip}
 	} else {
@@ -235,6 +238,7 @@ func TestAMistakeIsNotPutInForce(t *testing.T) {
 		c.look(tlsHost, now)
 		require.Equal(t, "certificate_refused", log.taken())
 		require.Equal(t, "good", c.current.Load().pair.Leaf.Subject.CommonName)
+		require.Len(t, c.warnings(), 1, "a restart would load them")
 	}
 	f("127.0.0.2", now.Add(-time.Hour), year)
 	f("fastpaca-2", now.Add(-time.Hour), year)
@@ -243,6 +247,7 @@ func TestAMistakeIsNotPutInForce(t *testing.T) {
 	// Its time comes, with the same files.
 	c.look(tlsHost, now.Add(2*time.Hour))
 	require.Equal(t, "certificate_renewed", log.taken())
+	require.Empty(t, c.warnings())
 
 	// A single node may have a certificate for its clients' name alone.
 	dir.put(t, a, "good", "fastpaca.example", now.Add(-time.Hour), year)
@@ -419,4 +424,32 @@ func TestRenewalAfterTheEnd(t *testing.T) {
 	pool.AddCert(ours.cert)
 	_, _, err = shake(t, &tls.Config{RootCAs: pool, ServerName: tlsHost}, ended.accept())
 	require.ErrorContains(t, err, "expired")
+}
+
+// TestCertificateForServersOnly: a node dials without a certificate that other nodes would reject.
+func TestCertificateForServersOnly(t *testing.T) {
+	now := time.Now()
+	year := now.AddDate(1, 0, 0)
+	const server, client = x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth
+	f := func(a *authority, presented string, usages ...x509.ExtKeyUsage) {
+		t.Helper()
+		dir := tlsDir(t.TempDir())
+		dir.putFor(t, a, "n1", tlsHost, now.Add(-time.Hour), year, usages...)
+		c := dir.open(t, &tlsLog{})
+		_, seen, err := shake(t, c.dial()(tlsHost), c.accept())
+		require.NoError(t, err)
+		require.Equal(t, presented, seen)
+	}
+	root := newAuthority(t, year)
+	f(root, "", server)
+	f(root, "n1", server, client)
+	f(root, "n1", x509.ExtKeyUsageAny)
+	f(root, "n1")
+
+	limited := &authority{}
+	limited.cert, limited.key = issue(t, root, &x509.Certificate{
+		Subject: pkix.Name{CommonName: "for servers"}, NotBefore: now.Add(-time.Hour), NotAfter: year,
+		IsCA: true, BasicConstraintsValid: true, ExtKeyUsage: []x509.ExtKeyUsage{server},
+	})
+	f(limited, "", server, client)
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -28,6 +29,22 @@ func (f *tlsFiles) trustClient(chain []*x509.Certificate, now time.Time) error {
 		return nil
 	}
 	return f.trust(chain, x509.ExtKeyUsageClientAuth, now)
+}
+
+// isForServersOnly reports whether the node's certificate, or an authority above it, excludes
+// client authentication, as those of public authorities do. Other nodes would reject it from a
+// dialer, although they accept a dialer without any.
+func (f *tlsFiles) isForServersOnly() bool {
+	usages := f.chain[0].ExtKeyUsage
+	if len(usages) > 0 && !slices.Contains(usages, x509.ExtKeyUsageClientAuth) && !slices.Contains(usages, x509.ExtKeyUsageAny) {
+		return true
+	}
+	at := time.Now()
+	if at.Before(f.chain[0].NotBefore) {
+		at = f.chain[0].NotBefore // the usage is checked only in a chain that is valid otherwise
+	}
+	var invalid x509.CertificateInvalidError
+	return errors.As(f.trustClient(f.chain, at), &invalid) && invalid.Reason == x509.IncompatibleUsage
 }
 
 // trust verifies a chain of certificates with the grace time.

@@ -58,6 +58,7 @@ func (c *certificates) look(host string, now time.Time) {
 	text, sum, err := c.read()
 	old := c.current.Load()
 	if sum == old.sum {
+		c.unusable.Store(nil)
 		c.refused.due("", now)
 		return
 	}
@@ -69,6 +70,7 @@ func (c *certificates) look(host string, now time.Time) {
 		err = files.worse(old, host, now)
 	}
 	if err != nil {
+		c.unusable.Store(&err)
 		// The sum names the fault: the text of an error may hold the time.
 		if c.refused.due(sum, now) {
 			c.say(ops.LevelWarn, "certificate_refused", "the changed TLS files cannot be used, or not yet; "+
@@ -76,10 +78,23 @@ func (c *certificates) look(host string, now time.Time) {
 		}
 		return
 	}
+	c.unusable.Store(nil)
 	c.refused.due("", now)
 	c.current.Store(files)
 	c.say(ops.LevelInfo, "certificate_renewed", "new connections use the changed TLS files",
 		"subject", files.chain[0].Subject.String(), "ends", files.ends.NotAfter.UTC().Format(time.RFC3339))
+}
+
+// warnings returns a sentence for the status while a restart would load files that were rejected.
+func (c *certificates) warnings() []string {
+	if c == nil {
+		return nil
+	}
+	err := c.unusable.Load()
+	if err == nil {
+		return nil
+	}
+	return []string{"its changed TLS files cannot be used; correct them before it restarts: " + (*err).Error()}
 }
 
 // worse returns why others would refuse f where they take old: f must pass the strictest check that

@@ -104,8 +104,10 @@ export class Cluster extends HTMLElement {
       return el('li', { class: state },
         el('h2', {}, el('span', { class: `dot node-${i % colours}`, 'aria-hidden': 'true' }), foreign(node.name)),
         el('p', {}, el('span', { class: 'chip ' + state }, state), node.unfit && el('span', { class: 'chip away' }, `unfit to lead: ${node.unfit}`),
+          node.rejected && el('span', { class: 'chip away' }, `rejected: ${node.rejected}`),
           node.zone && el('span', { class: 'chip' }, `zone ${node.zone}`),
           node.self && el('span', { class: 'chip' }, 'serves this page')),
+        (node.warnings ?? []).map((/** @type {string} */ warning) => el('p', {}, 'Warning: ', foreign(warning))),
         state === 'removed' ? el('p', {}, 'It is empty: stop it. To join again it needs an empty data directory.') : el('dl', {}, [['Address', node.address], ['Leads', `${node.leading} of ${shards} shards`], ['Replicas', count(node.replicas)], ['Lag', some(lag, 'entry').replace('entrys', 'entries')]]
           .map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, foreign(value))))),
         may.drain && nodes.length > 1 && state !== 'removed' && (state === 'draining'

@@ -149,16 +149,21 @@ func (c *Cluster) chosen(which []int) (members []*member) {
 // their settings.
 func (c *Cluster) Start(settings map[string]string, which ...int) {
 	c.t.Helper()
+	c.Launch(settings, which...)
+	for _, m := range c.chosen(which) {
+		probe := Rig{T: c.t, URL: "http://" + m.identity["FASTPACA_LISTEN"]}
+		probe.Eventually(func() bool { return probe.Do("GET", "/health/ready", nil).Status == http.StatusOK })
+	}
+}
+
+// Launch is Start without the wait, for a node that will not become ready.
+func (c *Cluster) Launch(settings map[string]string, which ...int) {
 	for _, m := range c.chosen(which) {
 		if settings != nil {
 			m.settings = maps.Clone(m.identity)
 			maps.Copy(m.settings, settings)
 		}
 		m.process = startProcess(c.network, m.slowDisk(), m.settings, &c.log, &c.calls, &c.links)
-	}
-	for _, m := range c.chosen(which) {
-		probe := Rig{T: c.t, URL: "http://" + m.identity["FASTPACA_LISTEN"]}
-		probe.Eventually(func() bool { return probe.Do("GET", "/health/ready", nil).Status == http.StatusOK })
 	}
 }
 
