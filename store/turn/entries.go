@@ -28,6 +28,8 @@ type entry struct {
 	at uint64 // its place, or one more than its index in the request
 	// answered says that an empty reply follows it.
 	answered bool
+	// joined says that it has the texts of a whole stored answer, and the hash of its final reply.
+	joined bool
 }
 
 // entries is a list of messages that is read on demand, newest first. It ends with an entry for the

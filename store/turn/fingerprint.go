@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // incidental are the fields of a part that clients add, drop or rename when they resend it.
@@ -39,6 +40,11 @@ type Print struct {
 	// arguments is the hash of the arguments of its tool calls. A call is the same call after the
 	// client has repaired them. Of a system message, it is the hash of the text.
 	arguments uint64
+	// wordsHash and letters are the words of a reply. As a struct, they would need padding.
+	wordsHash uint64
+	letters   uint32
+	mixed     bool // it is a reply with more than texts, calls and reasoning
+	recorded  bool // it is a reply with the record of a turn
 	reply     bool // the model has written it
 	step      bool // it has a tool call or result
 	empty     bool // it is blank, and the model has written it
@@ -96,7 +102,11 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	print.hash = (hash+hashText(text))<<2 | 2
 	if print.reply {
 		print.hash |= 1
-		print.filtered = isFiltered(json)
+		print.recorded = bytes.Contains(json, []byte(`"`+record.Key+`":`))
+		print.filtered = print.recorded && isFiltered(json)
+		print.mixed = f.hasOtherParts
+		said := wordsOf(text)
+		print.wordsHash, print.letters = said.hash, said.letters
 	}
 	// An item with an application's own role, such as "data", is input. Purges have stored its hash.
 	if isOutputItem && !m.RoleRaw.None() {

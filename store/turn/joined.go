@@ -35,6 +35,10 @@ func (m *matcher) findJoined(g gap, sent []entry, slots []slot) {
 	slices.Reverse(slots)
 	shown := stretchesOf(len(sent), func(i int) bool { return sent[i].asks() })
 	stored := stretchesOf(len(slots), func(i int) bool { return slots[i].asks() })
+	hidesSteps := m.sent.get(g.newer.i-1).joined && len(stored) > 0 && !stored[0].asks
+	if hidesSteps {
+		stored = stored[1:]
+	}
 	if !slices.EqualFunc(shown, stored, func(a, b stretch) bool { return a.asks == b.asks }) {
 		return // the client may have deleted the very answer with the purged text
 	}

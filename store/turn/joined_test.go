@@ -11,7 +11,7 @@ func TestJoinedRepliesAfterAPurge(t *testing.T) {
 		name, stored, sent string
 		joined             []Retold
 	}{
-		{"first step", "z Z a x:tool tool A b B", "z Z a WaitA b B c", []Retold{{3, 4, 8}}},
+		{"first step", "z Z a x:tool tool A b B", "z Z a WaitWaitA b B c", []Retold{{3, 4, 8}}},
 		{"text between steps", "z Z a Wait tool x:More tool A b B", "z Z a WaitMoreA b B c", []Retold{{3, 4, 11}}},
 		{"changed questions", "z Z a1 Wait x:More A b1 tool B c C", "z Z a WaitMoreA b WaitB c C d", []Retold{{3, 4, 7}}},
 		{"only the final reply", "z Z a Wait tool x:More tool A b B", "z Z a A b B c", nil},
@@ -37,8 +37,8 @@ func TestJoinedVersionIsNoLiveMessage(t *testing.T) {
 		{"step of an older answer", "x:tool Z a tool A b B", nil},
 	} {
 		log := newLog(c.stored)
-		log[len(log)-3].resent = testPrints.Of(parse("WaitA")[0])
-		got := Match(testPrints.OfAll(parse("z Z a WaitA b B c")), log, Options{})
+		log[len(log)-3].resent = testPrints.Of(parse("WaitWaitA")[0])
+		got := Match(testPrints.OfAll(parse("z Z a WaitWaitA b B c")), log, Options{})
 		assert.Equal(t, c.joined, got.Joined, c.name)
 	}
 }

@@ -102,6 +102,7 @@ type matcher struct {
 	sent, stored entries
 	prefill      int             // counts the replies that end the request, which the model has not written
 	quoted       int             // the newest sent reply that has input after it
+	closing      int             // counts the sent entries of a closing block; see passClosingBlock
 	work         int             // see maxWork
 	compacted    bool            // see keptQuestions
 	purgedHashes map[uint64]bool // see rememberedAnywhere
@@ -117,12 +118,7 @@ type matcher struct {
 func Match(sent []Print, log Log, o Options) Result {
 	m := &matcher{Options: o, log: log, request: sent, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
-	for m.sent.get(m.prefill).reply {
-		m.prefill++
-	}
-	m.quoted = m.sent.firstReply(m.prefill)
-	m.NewVisit = m.sent.has(m.quoted) && m.beginsVisit()
-	m.Quotes = m.sent.has(m.quoted) && !m.NewVisit
+	m.recognize()
 
 	if m.FullHistory && m.matchFirstQuestion() {
 		return m.Result
@@ -191,6 +187,10 @@ func (m *matcher) findPoint() (at point, found bool) {
 			return at, true
 		}
 		at, found = m.repeatedOpening()
+		if found {
+			return at, true
+		}
+		at, found = m.repeatedQuestions()
 		if found {
 			return at, true
 		}
@@ -383,7 +383,7 @@ func (m *matcher) sharedReply() (at point, found bool) {
 		best := 0
 		for _, j := range m.stored.with(hash) {
 			n, _ := m.run(point{i, j})
-			if n > best {
+			if n > best && !m.replacesQuotedReply(point{i, j}) {
 				best, at = n, point{i, j}
 			}
 			if best == certain {
@@ -399,6 +399,16 @@ func (m *matcher) sharedReply() (at point, found bool) {
 		}
 	}
 	return point{}, false
+}
+
+// replacesQuotedReply reports whether a point would replace the newest stored reply, although the request
+// has that before the point. A reply that either list has twice, such as "OK", proves nothing.
+func (m *matcher) replacesQuotedReply(at point) bool {
+	newest := m.stored.firstReply(0)
+	hash := m.stored.get(newest).hash
+	copies := m.sent.with(hash)
+	isUnique := len(copies) == 1 && len(m.stored.with(hash)) == 1
+	return isUnique && newest < at.j && copies[0] > at.i
 }
 
 // sharedEmptyReply finds the point for a history whose replies are all empty: after the newest
@@ -473,6 +483,22 @@ func (m *matcher) repeatedOpening() (at point, found bool) {
 	return at, found
 }
 
+// repeatedQuestions finds the point for a regeneration by a client that has dropped all replies so far,
+// as after a stop of the first one. Its request has the newest questions, of more than one exchange.
+func (m *matcher) repeatedQuestions() (at point, found bool) {
+	at = point{0, m.stored.firstQuestion(0)}
+	j := at.j
+	for i := 0; m.sent.has(i); i++ {
+		question := m.stored.firstQuestion(j)
+		if !m.equal(point{i, question}) {
+			return point{}, false
+		}
+		found = found || question > j
+		j = question + 1
+	}
+	return at, found
+}
+
 // keptQuestions finds the point for a history that an agent has compacted to its earlier questions
 // and a summary, without any reply.
 func (m *matcher) keptQuestions() (at point, found bool) {
@@ -484,7 +510,7 @@ func (m *matcher) keptQuestions() (at point, found bool) {
 		return point{}, false
 	}
 	m.adoptVersions(0)
-	for i := 1; m.sent.has(i) && needed > 0; i++ {
+	for i := max(1, m.closing); m.sent.has(i) && needed > 0; i++ {
 		places := m.stored.with(m.sent.list[i].hash)
 		if len(places) == 0 || !m.stored.get(places[0]-1).reply || !m.sent.list[i].asks() {
 			continue
@@ -540,6 +566,11 @@ func (m *matcher) extend(at point) point {
 			}
 			at.j = m.endOfAnswer(at.j)
 			purged = m.countPurged(at.j)
+		case m.Quotes && purged == 0 && next.asks() && m.precedesOlderAnswer(at.j):
+			// The client has dropped this answer, as after a stop, or another writer has added
+			// it. It stays, and the comparison continues with the next question.
+			at.j = m.endOfAnswer(at.j)
+			purged = m.countPurged(at.j)
 		default:
 			if m.Quotes {
 				m.checkInput(at)
@@ -557,6 +588,11 @@ func (m *matcher) endOfAnswer(j int) int {
 		j--
 	}
 	return j
+}
+
+// precedesOlderAnswer reports whether an answer follows stored entry j, and a question follows that.
+func (m *matcher) precedesOlderAnswer(j int) bool {
+	return m.stored.get(j-1).reply && m.endOfAnswer(j) > 0
 }
 
 func (m *matcher) answerHasStep(j int) bool {
@@ -644,7 +680,8 @@ func (m *matcher) repeatsPurgedQuestion() bool {
 // countQuestions counts the exchanges that begin among the newest n stored entries.
 func (m *matcher) countQuestions(n int) (questions int) {
 	for j := range n {
-		if m.stored.list[j].asks() && !m.stored.get(j-1).asks() {
+		inputGoesOn := m.stored.get(j-1).asks() || m.closing > 0 && m.closesInput(j-1)
+		if m.stored.list[j].asks() && !inputGoesOn {
 			questions++
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// printSlots is the number of fingerprints that a node caches, in 32 bytes each.
+// printSlots is the number of fingerprints that a node caches, in 48 bytes each.
 const printSlots = 1 << 18
 
 // Prints caches fingerprints, so that a resent history is hashed in each turn but parsed only once.
@@ -29,8 +29,16 @@ var fingerprinters = sync.Pool{New: func() any { return new(fingerprinter) }}
 // Key returns the key under which a caller keeps the fingerprint of the message that v names.
 func Key[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
 
-// Fingerprint returns the fingerprint of a message.
-func Fingerprint(json []byte) Print {
+// Fingerprint returns the fingerprint of a message. It equals that of a client's copy, which lacks the
+// record of the turn, so a purge can find copies by it.
+func Fingerprint(json []byte) Print { return fingerprint(json).withoutRecord() }
+
+func (p Print) withoutRecord() Print {
+	p.recorded, p.filtered = false, false
+	return p
+}
+
+func fingerprint(json []byte) Print {
 	f := fingerprinters.Get().(*fingerprinter)
 	defer fingerprinters.Put(f)
 	return f.of(json)
@@ -41,7 +49,7 @@ func Fingerprint(json []byte) Print {
 func FingerprintQuestion(json []byte) (print Print, question []byte) {
 	f := fingerprinters.Get().(*fingerprinter)
 	defer fingerprinters.Put(f)
-	print = f.of(json)
+	print = f.of(json).withoutRecord()
 	if !print.asks() {
 		return print, nil
 	}
@@ -55,7 +63,7 @@ func (p *Prints) Of(json []byte) Print { return p.ofKeyed(KeyOfBytes(json), json
 func (p *Prints) ofKeyed(key uint64, json []byte) Print {
 	print, ok := p.Get(key)
 	if !ok {
-		print = Fingerprint(json)
+		print = fingerprint(json)
 		p.Put(key, print)
 	}
 	return print

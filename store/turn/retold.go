@@ -4,9 +4,10 @@ import (
 	"bytes"
 )
 
-// A chat UI resends the texts of an answer without its tool steps, perhaps joined, and the window has
-// all of that. A library for structured output resends a call as text, which the window lacks.
-// Fingerprints do not tell these apart, so the leader compares the texts, once for each answer.
+// A chat UI may resend a part of an answer's texts, as after a stop, and the window has all of
+// that. adoptAnswers knows only whole answers. A library for structured output resends a call as text,
+// which the window lacks. Fingerprints do not tell these apart, so the leader compares the texts, once
+// for each answer.
 
 // maxRetoldBytes bounds the stored messages that one storedReplies reads. A turn has at most two.
 const maxRetoldBytes = 32 << 20

@@ -45,7 +45,7 @@ func (m *matcher) review(at point) {
 		m.sent.has(at.i)
 		m.stored.has(at.j)
 		lacksReasoning := m.stored.list[next.j].sealed && !m.sent.list[next.i].sealed
-		m.Omits = m.Omits || lacksReasoning
+		m.Omits = m.Omits || lacksReasoning || sent.joined
 		sentEnd, placeEnd = sent.at, stored.at
 	}
 }
@@ -157,7 +157,7 @@ func (m *matcher) judge(g gap) {
 		live[shown.hash] = true
 		switch {
 		case sentHashes[former.hash]:
-		case shown.step:
+		case shown.step, shown.reply && m.sent.get(g.newer.i-1).joined:
 			steps++
 		case shown.reply:
 			replies++

@@ -16,6 +16,7 @@ func TestSealedPrintsNeedTheirSecret(t *testing.T) {
 
 		opened, version := NewSealer("a secret").Open(&sealed)
 		stored.arguments = 0
+		stored.wordsHash, stored.letters, resent.wordsHash, resent.letters = 0, 0, 0, 0 // they are never stored
 		require.Equal(t, stored, opened)
 		require.Equal(t, resent, version)
 

@@ -41,7 +41,8 @@ func parse(words string) (list [][]byte) {
 }
 
 // testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged
-// one, "x:a" a purged one that the leader remembers, and "!a" a declined one.
+// one, "x:a" a purged one that the leader remembers, "!a" a declined one, and "+A" a reply that no
+// turn has generated.
 type testLog []struct {
 	shown, former, resent, declined Print
 	live, purged                    bool
@@ -50,7 +51,12 @@ type testLog []struct {
 var testPrints Prints
 
 func newLog(words string) (log testLog) {
-	printOf := func(word string) Print { return testPrints.Of(parse(word)[0]) }
+	printOf := func(word string) Print {
+		text, supplied := strings.CutPrefix(word, "+")
+		print := testPrints.Of(parse(text)[0])
+		print.recorded = print.reply && !supplied
+		return print
+	}
 	for word := range strings.FieldsSeq(words) {
 		if strings.HasPrefix(word, "tool") {
 			log = append(log, testLog{{shown: printOf(word), live: true}, {shown: testPrints.Of(parse(word)[1]), live: true}}...)
@@ -158,6 +164,29 @@ func TestMatch(t *testing.T) {
 		{name: "reply of another writer", stored: "a A Note", sent: "a A b", fresh: "b"},
 		{name: "client has less of a stopped reply", stored: "a Half", sent: "a Ha b", fresh: "Ha b", cut: 2},
 		{name: "client drops a stopped reply", stored: "a Half", sent: "a b", fresh: "b"},
+		{name: "regenerate after a dropped reply", stored: "a A b Half c C", sent: "a A b c", cut: 6, differs: true},
+		{name: "edit after a dropped reply", stored: "a A b Half c C", sent: "a A b d", fresh: "d", cut: 5, differs: true},
+		{name: "edit after a dropped answer", stored: "a A b tool Half c C", sent: "a A b d", fresh: "d", cut: 7},
+		{name: "two dropped replies", stored: "a A b Half c Less", sent: "a A b c d", fresh: "d", differs: true},
+		{name: "regenerate after a dropped first reply", stored: "a Half b B", sent: "a b", cut: 4},
+		{name: "edit after another writer's reply", stored: "a A +Note b B", sent: "a A c", fresh: "c", cut: 4, differs: true},
+		{name: "dropped reply during another turn", stored: "a A b Half c C", sent: "a A b d", fresh: "d", differs: true, Options: Options{Overlapped: true}},
+		{name: "closing block", stored: "a +U s A", sent: "a A b U s", fresh: "b U s", differs: true},
+		{name: "and its third turn", stored: "a +U s A b +U s B", sent: "a A b B c U s", fresh: "c U s", differs: true},
+		{name: "and only new messages", stored: "a +U s A", sent: "b U s", fresh: "b U s"},
+		{name: "and the same one", stored: "a +U s A b +U s B", sent: "b U s", fresh: "b U s"},
+		{name: "and a lost response", stored: "a +U s A b +U s B", sent: "b U s", cut: 8, Options: Options{Retry: true}},
+		{name: "and a regeneration", stored: "a +U s A b +U s B", sent: "a A b U s", cut: 8, differs: true},
+		{name: "and an edit", stored: "a +U s A b +U s B", sent: "a A c U s", fresh: "c U s", cut: 5, differs: true},
+		{name: "and the same question", stored: "yes +U s A", sent: "yes A yes U s", fresh: "yes U s", differs: true},
+		{name: "and equal replies to all", stored: "a +U s OK b +U s OK", sent: "a OK b OK c U s", fresh: "c U s", differs: true},
+		{name: "and an empty reply", stored: "a +U s _", sent: "b U s", fresh: "b U s"},
+		{name: "and a tool step", stored: "a +U s tool A", sent: "a A b U s", fresh: "b U s", differs: true},
+		{name: "longer closing block", stored: "a doc +U s +V t A", sent: "b doc U s V t", fresh: "b doc U s V t"},
+		{name: "closing block whose end varies", stored: "a +U s1 A", sent: "a A b U s2", fresh: "b U s2", differs: true},
+		{name: "regenerate an imported history", stored: "a +A b +B c C", sent: "a A b B c", cut: 6},
+		{name: "regenerate after retrieved text", stored: "a1 A b1 B", sent: "a A b1", cut: 4, differs: true},
+		{name: "and an edited reply", stored: "a1 A>+Z b1 B", sent: "a Z b1", cut: 4, differs: true},
 		{name: "constant preamble", stored: "doc a A", sent: "doc b", fresh: "doc b"},
 		{name: "prefill", stored: "a P A", sent: "a P", fresh: "a P"},
 		{name: "paused reply", stored: "a A", sent: "a A"},
@@ -179,6 +208,12 @@ func TestMatch(t *testing.T) {
 		{name: "and equal replies", stored: "a1 OK b1 OK", sent: "a OK b OK c1", fresh: "c1", differs: true},
 		{name: "joined texts", stored: "a tool A", sent: "a WaitA b", fresh: "b"},
 		{name: "older joined texts", stored: "a tool A b B", sent: "a WaitA b B c", fresh: "c"},
+		{name: "joined texts and retrieved text", stored: "a1 tool A b1 tool B", sent: "a WaitA b WaitB c1", fresh: "c1", differs: true},
+		{name: "joined texts in a sliding history", stored: "a tool A b tool tool B", sent: "b WaitWaitB c", fresh: "c"},
+		{name: "and their regeneration", stored: "a tool A b tool B c tool C", sent: "b WaitB c", cut: 10},
+		{name: "joined before an edit", stored: "a tool A b tool B>New", sent: "b WaitB c", fresh: "c"},
+		{name: "joined without a call", stored: "z Z a More A b B", sent: "z Z a MoreA b B c", fresh: "c"},
+		{name: "texts of two answers", stored: "z Z a A b B", sent: "b AB c", fresh: "b AB c", differs: true},
 		{name: "dropped empty reply", stored: "a A b _", sent: "a A b c", fresh: "c"},
 		{name: "resent empty reply", stored: "a A b think _", sent: "a A b think _ c", fresh: "c"},
 		{name: "only empty replies", stored: "a _", sent: "a _ b", fresh: "b"},
@@ -405,6 +440,15 @@ func TestSameMessagesHaveOneFingerprint(t *testing.T) {
 		sent := f.of(respelled)
 		require.Equal(t, stored, sent, sample.Name)
 	}
+}
+
+// A purge finds the copies in linked contexts by their fingerprints.
+func TestCopyOfAReplyHasItsFingerprint(t *testing.T) {
+	stored := []byte(`{"role":"assistant","content":"A","metadata":{"fastpaca_turn":{"seq":2,"sent":[[1,1]]}}}`)
+	require.True(t, testPrints.Of(stored).recorded)
+	require.Equal(t, Fingerprint(parse("A")[0]), Fingerprint(stored))
+	print, _ := FingerprintQuestion(stored)
+	require.Equal(t, Fingerprint(stored), print)
 }
 
 func TestMemoryKeepsWhatIsInUse(t *testing.T) {

@@ -1,0 +1,148 @@
+package turn
+
+import "slices"
+
+// The first stage of Match finds the sent messages that are not what they seem, so that the later
+// stages can compare single messages:
+//
+//	stored                  sent                  is
+//	q1 Wait call result a1  q1 "Wait a1" q2       the answer, as a chat UI joins its texts
+//	q1 U s a1               q1 a1 q2 U s          new input from q2 on: U s closes each request
+
+// recognize sets prefill, quoted, NewVisit and Quotes, and adopts the joined replies.
+func (m *matcher) recognize() {
+	for m.sent.get(m.prefill).reply {
+		m.prefill++
+	}
+	m.quoted = m.sent.firstReply(m.prefill)
+	m.adoptAnswers()
+	m.passClosingBlock()
+	m.NewVisit = m.sent.has(m.quoted) && m.beginsVisit()
+	m.Quotes = m.sent.has(m.quoted) && !m.NewVisit
+}
+
+// adoptAnswers gives each sent reply that has the joined texts of a stored answer the hash of the final
+// reply of that answer.
+func (m *matcher) adoptAnswers() {
+	same := 0
+	for m.equal(point{m.quoted + same, same}) {
+		same++
+	}
+	var finals map[words]Print // the usual request needs none
+	for i := m.quoted + same; m.sent.has(i); i++ {
+		e := &m.sent.list[i]
+		isText := e.reply && !e.step && !e.mixed
+		if !isText || m.isLive(*e) || m.rememberedAnywhere()[e.hash] {
+			continue
+		}
+		if finals == nil {
+			finals = m.finalReplies()
+		}
+		final, found := finals[e.said()]
+		if found {
+			e.hash, e.arguments, e.joined = final.hash, final.arguments, true
+		}
+	}
+}
+
+// finalReplies returns the last message of each stored answer, by the texts that end with it. They may
+// begin at any step, and are also listed as they were before an edit through the API.
+func (m *matcher) finalReplies() map[words]Print {
+	finals := map[words]Print{}
+	var final Print
+	var shown, written words
+	for j := 0; m.stored.has(j); j++ {
+		e := m.stored.list[j]
+		if !e.reply {
+			if e.asks() {
+				final = Print{}
+			}
+			continue
+		}
+		// A final reply has a call if the provider has run that itself.
+		endsAnswer := j == 0 || m.stored.list[j-1].asks() || !e.step && m.mayPrecedePurgedInput(j)
+		if endsAnswer {
+			final, shown, written = e.Print, words{}, words{}
+		}
+		if final.IsBlank() { // the answer ends with a tool result
+			continue
+		}
+		former, _ := m.log.Former(e.at)
+		if former.IsBlank() {
+			former = e.Print
+		}
+		shown = e.said().before(shown)
+		written = former.said().before(written)
+		// A single text with other white space is the client's edit.
+		isSingleText := endsAnswer && !e.step
+		if !isSingleText && shown.letters > 0 && written.letters > 0 {
+			finals[shown], finals[written] = final, final
+		}
+	}
+	return finals
+}
+
+// mayPrecedePurgedInput reports whether a question may have been purged right after stored entry j.
+func (m *matcher) mayPrecedePurgedInput(j int) bool {
+	return mayHaveInput(m.remembered(m.placesAfter(j)))
+}
+
+// passClosingBlock moves quoted past the replies that the client puts after each question, as in
+// "Understood." "Stay in character.". They are no history, so they must not place the request.
+func (m *matcher) passClosingBlock() {
+	if !m.sent.has(m.quoted) || m.equal(point{m.quoted, 0}) { // the usual request needs no search
+		return
+	}
+	copies := slices.Clone(m.stored.with(m.sent.list[m.quoted].hash))
+	copies = slices.DeleteFunc(copies, func(j int) bool { return !m.closesInput(j) })
+	if len(copies) == 0 {
+		return
+	}
+	// The block may have further messages before that reply.
+	at := point{m.quoted, copies[0]}
+	for m.equal(at) && !m.isGenerated(at.j) {
+		at = point{at.i + 1, at.j + 1}
+	}
+	// A single turn may also have brought a history along, which this request regenerates or edits.
+	endsAlike := m.equal(point{m.quoted - 1, copies[0] - 1})
+	if len(copies) > 1 || endsAlike && m.hasOtherQuestion(at) {
+		m.closing = at.i
+		m.quoted = m.sent.firstReply(at.i)
+	}
+}
+
+// closesInput reports whether stored entry j is the last reply that came with the request of a turn.
+func (m *matcher) closesInput(j int) bool {
+	if !m.stored.get(j).reply || m.isGenerated(j) || !m.stored.get(j-1).asks() {
+		return false
+	}
+	for j--; m.stored.get(j).asks(); j-- {
+		if m.stored.list[j].answered || m.countPurged(j) > 0 {
+			return true // its reply is empty, or gone
+		}
+	}
+	// In Responses, only the last item of a reply has the record.
+	for ; m.stored.get(j).reply; j-- {
+		if m.isGenerated(j) {
+			return true
+		}
+	}
+	return false
+}
+
+// isGenerated reports whether stored entry j ends the model's reply in a turn. An edit drops its record.
+func (m *matcher) isGenerated(j int) bool {
+	e := m.stored.get(j)
+	former, _ := m.log.Former(e.at)
+	return e.recorded || former.recorded
+}
+
+// hasOtherQuestion reports whether the lists have different questions at a point.
+func (m *matcher) hasOtherQuestion(at point) bool {
+	sent := m.sent.get(at.i)
+	purged := m.remembered(m.placesAfter(at.j))
+	if len(purged) > 0 {
+		return sent.asks() && !purged[sent.hash] && !purged[0]
+	}
+	return sent.asks() && m.stored.get(at.j).asks()
+}
