@@ -96,7 +96,7 @@ func (c *Client) open(ctx context.Context, r *Request, first bool) (out *connect
 		limit = streamSilence
 	}
 	r.Header = http.Header{"Accept": {"text/event-stream"}, "Accept-Encoding": {"identity"}}
-	err = c.retry(within, readWork, 0, func(node string, silent silenceLimit) error {
+	err = c.retry(within, readWork, attempts{}, func(node string, silent silenceLimit) error {
 		live, cancel := context.WithCancelCause(ctx)
 		end := func() { cancel(errSilent) }
 		late := context.AfterFunc(within, end)

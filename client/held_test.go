@@ -44,9 +44,9 @@ func TestWorkOfRequests(t *testing.T) {
 type callKind struct{ Begun, Plain, Batch, Rejected bool }
 
 type queueStep struct {
-	Hold, Next                            []string
-	Times, WaitMs, Reject, Size, InFlight int
-	Again                                 bool
+	Hold, Next                                     []string
+	Times, WaitMs, Succeed, Reject, Size, InFlight int
+	Again                                          bool
 }
 
 func TestQueue(t *testing.T) {
@@ -85,11 +85,16 @@ func playQueue(t *testing.T, kinds map[string]callKind, steps []queueStep) {
 			limiter.leave(errSilent, attempts{})
 			require.Equal(t, name, <-admitted)
 		}
-		for range step.Reject {
-			limiter.leave(&Error{Status: 503, Code: codeOverloaded}, attempts{rejected: step.Again, size: step.Size})
+		for range max(step.Times, 1) {
+			for range step.Succeed {
+				limiter.leave(nil, attempts{})
+			}
+			for range step.Reject {
+				limiter.leave(&Error{Status: 503, Code: codeOverloaded}, attempts{rejected: step.Again, size: step.Size})
+			}
 		}
 		synctest.Wait()
-		for len(admitted) > 0 { // these got the places of rejected calls
+		for len(admitted) > 0 { // these got the places of the calls that have ended
 			<-admitted
 		}
 		limiter.mu.Lock()

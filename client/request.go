@@ -85,7 +85,7 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 		key = rand.Text()
 	}
 	classify := func() work { return workOf(ctx, r, body) }
-	err = c.retry(ctx, classify, len(body), func(node string, limit silenceLimit) error {
+	err = c.retry(ctx, classify, attempts{size: len(body), path: r.Path}, func(node string, limit silenceLimit) error {
 		resp, err := c.send(ctx, node, limit, r, body, key)
 		var incomplete *Error
 		if r.endsAtProgress && errors.As(err, &incomplete) && incomplete.Purged > 0 {

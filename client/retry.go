@@ -28,8 +28,8 @@ const (
 // After "overloaded" there always is one, because the next node would forward to the same leader.
 //
 // limit is how long a node may be silent. One that hangs must not take the time in which others
-// could answer.
-func (c *Client) retry(ctx context.Context, classify func() work, bodySize int, attempt func(node string, limit silenceLimit) error) error {
+// could answer. past has the size and path of the request.
+func (c *Client) retry(ctx context.Context, classify func() work, past attempts, attempt func(node string, limit silenceLimit) error) error {
 	if err := c.prepare(); err != nil {
 		return err
 	}
@@ -40,7 +40,8 @@ func (c *Client) retry(ctx context.Context, classify func() work, bodySize int, 
 			return ended(ctx, last)
 		}
 		var at uint32
-		sent, err := c.throttled(ctx, classify, attempts{sent: tried > 1, rejected: overloads > 0, size: bodySize}, func() error {
+		past.sent, past.rejected = tried > 1, overloads > 0
+		sent, err := c.throttled(ctx, classify, past, func() error {
 			at = c.node.Load() // only now, since other calls may have failed over while this one waited
 			others := len(c.nodes) - tried
 			limit := silenceLimit{patience: c.patience(ctx, others), probe: others > 0 && !c.NoRetry}

@@ -18,7 +18,7 @@ func TestOverloadBacksOffOnEveryNode(t *testing.T) {
 		overloaded := &Error{Status: 503, Code: "overloaded", RetryAfter: 3 * time.Second}
 		var times []time.Time
 		nodes := map[string]bool{}
-		err := c.retry(ctx, readWork, 0, func(node string, _ silenceLimit) error {
+		err := c.retry(ctx, readWork, attempts{}, func(node string, _ silenceLimit) error {
 			times = append(times, time.Now())
 			nodes[node] = true
 			return overloaded
@@ -57,7 +57,7 @@ func TestOverloadHoldsOtherCallsBack(t *testing.T) {
 		for ; ctx.Err() == nil; time.Sleep(time.Second) {
 			synctest.Wait()
 			for range 80 {
-				go c.retry(ctx, readWork, 0, attempt)
+				go c.retry(ctx, readWork, attempts{}, attempt)
 			}
 		}
 		time.Sleep(2 * throttleTime)

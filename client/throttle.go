@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -16,10 +15,15 @@ const (
 	throttleCut = 0.75
 	throttleMin = 16
 	throttleMax = 32
-	// The limits of many clients add up. So crowdedMin replaces throttleMin once crowdedAfter different
-	// calls were rejected while others waited. One call that never fits must not slow down the rest.
+	// The limits of many clients add up. So crowdedMin replaces throttleMin while calls wait, and the
+	// store rejects crowdedShare of the recent calls. That is more than the share of one leader in
+	// three. Only a call's first rejection counts: one that never fits must not slow down the rest.
 	crowdedMin   = 2
-	crowdedAfter = 3
+	crowdedShare = 0.4
+	// stillCrowdedShare suffices for throttleTime after that, because lower limits reduce the rejections.
+	stillCrowdedShare = 0.15
+	// recentCalls is the span of the moving average that measures the share.
+	recentCalls = 32
 	// A rejected body of largeBody bytes does not count, or else a few slow uploads would hold all places.
 	largeBody = 128 << 10
 	// throttleTime is how long the limit lasts after a request was last rejected or held back, and how
@@ -31,20 +35,22 @@ const (
 // new calls keep coming, and rejecting all their attempts would take the CPU that serves the others.
 // A call beyond the limit sleeps until a request that ends passes its place on.
 type throttle struct {
-	mu         sync.Mutex
-	inFlight   float64
-	limit      float64
-	until      time.Time
-	calmAt     time.Time // throttleTime after the last rejection
-	rejections int       // those that count for crowdedAfter
-	held       heldCalls
+	mu            sync.Mutex
+	inFlight      float64
+	limit         float64
+	until         time.Time
+	calmAt        time.Time // throttleTime after the last rejection
+	rejectedShare float64   // of the recent calls
+	crowdedUntil  time.Time // the end of stillCrowdedShare
+	held          heldCalls
 }
 
-// attempts sums up the earlier attempts of a call.
+// attempts describes a call, and sums up its earlier attempts.
 type attempts struct {
 	sent     bool
-	rejected bool // with "overloaded"
-	size     int  // of the body
+	rejected bool   // with "overloaded"
+	size     int    // of the body
+	path     string // empty for a stream
 }
 
 // throttled makes an attempt when the limit allows it. If it never does, the error is the one that the
@@ -117,7 +123,10 @@ func (t *throttle) leave(err error, past attempts) {
 	defer t.mu.Unlock()
 	if err == nil {
 		t.limit += 1 / max(t.limit, throttleMin) // one more for each round of requests, as in TCP
-	} else if errors.Is(err, codeOverloaded) {
+		if !past.rejected {
+			t.rejectedShare -= t.rejectedShare / recentCalls
+		}
+	} else if isStoreOverloaded(err, past.path) {
 		t.cutLimit(past)
 	}
 	t.inFlight--
@@ -127,9 +136,9 @@ func (t *throttle) leave(err error, past attempts) {
 func (t *throttle) cutLimit(past attempts) {
 	t.recoverLimit()
 	lowest := min(t.limit, throttleMin)
-	if !past.rejected && past.size < largeBody && t.held.len() > 0 {
-		t.rejections++
-		if t.rejections >= crowdedAfter {
+	if !past.rejected && past.size < largeBody {
+		isCrowded := t.countRejection()
+		if isCrowded && t.held.len() > 0 {
 			lowest = crowdedMin
 		}
 	}
@@ -138,10 +147,19 @@ func (t *throttle) cutLimit(past attempts) {
 	t.until = t.calmAt
 }
 
+// countRejection reports whether the store is crowded.
+func (t *throttle) countRejection() bool {
+	t.rejectedShare += (1 - t.rejectedShare) / recentCalls
+	if t.rejectedShare >= crowdedShare {
+		t.crowdedUntil = time.Now().Add(throttleTime)
+	}
+	return t.rejectedShare >= stillCrowdedShare && time.Now().Before(t.crowdedUntil)
+}
+
 func (t *throttle) recoverLimit() {
 	if !time.Now().Before(t.calmAt) {
 		t.limit = max(t.limit, throttleMin)
-		t.rejections = 0
+		t.rejectedShare = 0
 	}
 }
 

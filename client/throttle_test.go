@@ -29,7 +29,7 @@ func TestHeldCallsGoWhenAPlaceIsFree(t *testing.T) {
 			var order []int
 			var nodes []string
 			for i := range want {
-				go c.retry(t.Context(), readWork, 0, func(node string, _ silenceLimit) error {
+				go c.retry(t.Context(), readWork, attempts{}, func(node string, _ silenceLimit) error {
 					order = append(order, i)
 					nodes = append(nodes, node)
 					return &Error{Status: 404} // a success would raise the limit
@@ -54,7 +54,7 @@ func TestHeldCallsAreBounded(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			began := time.Now()
-			err := c.retry(ctx, readWork, 0, func(string, silenceLimit) error { return nil })
+			err := c.retry(ctx, readWork, attempts{}, func(string, silenceLimit) error { return nil })
 			return time.Since(began), err
 		}
 		took, err := call()

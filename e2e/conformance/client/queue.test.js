@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { createClient } from '@fastpaca/fastpaca';
 import { Throttle } from '../node_modules/@fastpaca/fastpaca/dist/throttle.js';
 import { Classifier } from '../node_modules/@fastpaca/fastpaca/dist/work.js';
 
@@ -16,6 +17,16 @@ test('the work of requests', () => {
   }
 });
 
+test('only an overloaded store sets a limit', async () => {
+  const { messages, cases } = read('overload.json');
+  for (const { path, message, store } of cases) {
+    const fetch = async () => Response.json({ error: 'overloaded', message: messages[message].text }, { status: 503, headers: { 'Retry-After': '60' } });
+    const client = createClient({ baseUrl: 'http://store.invalid', fetch });
+    await assert.rejects(client.request('POST', path), { code: 'overloaded' });
+    assert.equal(client.transport.throttle.until > 0, store, `${path} ${message}`);
+  }
+});
+
 const { kinds, cases } = read('queue.json');
 for (const [title, steps] of Object.entries(cases)) {
   test(title, async t => {
@@ -26,7 +37,7 @@ for (const [title, steps] of Object.entries(cases)) {
     const start = name => {
       const [kind, context] = name.split(':');
       const { begun, plain, batch, rejected } = kinds[kind];
-      const call = { sent: rejected, rejected, end: 60_000, signal: abort.signal, classify: () => ({ begun, plain, batch, context }) };
+      const call = { sent: rejected, rejected, target: '/', end: 60_000, signal: abort.signal, classify: () => ({ begun, plain, batch, context }) };
       const attempt = () => new Promise(respond => sent.push({ name, call, respond }));
       throttle.run(call, attempt).catch(error => assert.equal(error, abort.signal.reason));
     };
@@ -34,14 +45,18 @@ for (const [title, steps] of Object.entries(cases)) {
       const { call, respond } = sent.shift();
       call.rejected = again;
       call.size = size;
-      respond({ error: { code } });
+      respond({ error: { code, message: '' } });
       await settle();
+    };
+    const succeed = () => {
+      sent.shift().respond({ value: {} });
+      return settle();
     };
     start('turn:first');
     await fail('overloaded');
     repeat(['turn:first'], 16).forEach(start);
 
-    for (const { hold = [], next = [], times = 1, waitMs = 0, reject = 0, again, size, inFlight } of steps) {
+    for (const { hold = [], next = [], times = 1, waitMs = 0, succeed: successes = 0, reject = 0, again, size, inFlight } of steps) {
       repeat(hold, times).forEach(start);
       t.mock.timers.tick(waitMs);
       await settle();
@@ -50,7 +65,10 @@ for (const [title, steps] of Object.entries(cases)) {
         await fail('forbidden');
         assert.equal(sent[last].name, name);
       }
-      for (let n = 0; n < reject; n++) await fail('overloaded', again, size);
+      for (let round = 0; round < times; round++) {
+        for (let n = 0; n < successes; n++) await succeed();
+        for (let n = 0; n < reject; n++) await fail('overloaded', again, size);
+      }
       if (inFlight) assert.equal(sent.length, inFlight);
     }
     abort.abort();

@@ -11,12 +11,14 @@ from unittest import mock
 
 from test_draft import in_fake_time
 
+from fastpaca import Client, FastpacaError
 from fastpaca._asyncio import Asyncio
 from fastpaca._blocking import Blocking
 from fastpaca._held import FAIR_WAIT, Attempts
 from fastpaca._network import run
 from fastpaca._request import request
 from fastpaca._throttle import MIN_LIMIT, Throttle, Throttles
+from fastpaca._transport import Transport, _Retryable
 from fastpaca._work import Work, work_of
 
 SHARED = Path(__file__).parent / "../../../client/testdata"
@@ -103,6 +105,16 @@ class SharedCases(unittest.TestCase):
             sent = request(case["method"], "/v1" + case["path"], body=case["body"])
             self.assertEqual(work_of(sent), Work(**case["work"]), case)
 
+    def test_only_an_overloaded_store_sets_a_limit(self) -> None:
+        shared = json.loads((SHARED / "overload.json").read_text())
+        for case in shared["cases"]:
+            error = FastpacaError(503, "overloaded", shared["messages"][case["message"]]["text"])
+            client = Client("http://store.invalid")
+            with mock.patch.object(Transport, "_attempt", side_effect=_Retryable(error, wait=60)):
+                self.assertRaises(FastpacaError, client.request, "POST", "/v1" + case["path"])
+            throttle = client._core._transport._throttles.current()
+            self.assertEqual(throttle._until > 0, case["store"], case)
+
     def test_queue(self) -> None:
         def now() -> float:
             return asyncio.get_running_loop().time()
@@ -136,10 +148,14 @@ class SharedCases(unittest.TestCase):
                 throttle.leave()
                 await asyncio.sleep(0)
                 self.assertEqual(admitted, [name])
-            for _ in range(step.get("reject", 0)):
-                past = Attempts(rejected=step.get("again", False), size=step.get("size", 0))
-                throttle.note_overload(past)
-                throttle.leave()
+            past = Attempts(rejected=step.get("again", False), size=step.get("size", 0))
+            for _ in range(times):
+                for _ in range(step.get("succeed", 0)):
+                    throttle.note_success()
+                    throttle.leave()
+                for _ in range(step.get("reject", 0)):
+                    throttle.note_overload(past)
+                    throttle.leave()
             if "inFlight" in step:
                 self.assertEqual(throttle._in_flight, step["inFlight"])
         await asyncio.gather(*calls)

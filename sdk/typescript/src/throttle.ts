@@ -1,4 +1,5 @@
 import { type Attempts, HeldCalls } from './held.js';
+import { isStoreOverloaded } from './overload.js';
 import { after, onAbort } from './wait.js';
 import type { Work } from './work.js';
 
@@ -8,11 +9,16 @@ const MIN_LIMIT = 16;
 /** Hundreds pile up before a node rejects the first, and that many would delay its heartbeats. */
 const MAX_LIMIT = 32;
 /**
- * The limits of many clients add up. So this replaces MIN_LIMIT once CROWDED_AFTER different calls
- * were rejected while others waited. One call that never fits must not slow down the rest.
+ * The limits of many clients add up. So this replaces MIN_LIMIT while calls wait, and the store
+ * rejects CROWDED_SHARE of the recent calls. That is more than the share of one leader in three.
+ * Only a call's first rejection counts: one that never fits must not slow down the rest.
  */
 const CROWDED_LIMIT = 2;
-const CROWDED_AFTER = 3;
+const CROWDED_SHARE = 0.4;
+/** Suffices for LASTS_MS after that, because lower limits reduce the rejections. */
+const STILL_CROWDED_SHARE = 0.15;
+/** The span of the moving average that measures the share. */
+const RECENT_CALLS = 32;
 /** A rejected body of this length does not count, or else a few slow uploads would hold all places. */
 const LARGE_BODY = 128 * 1024;
 /**
@@ -22,6 +28,8 @@ const LARGE_BODY = 128 * 1024;
 const LASTS_MS = 10_000;
 
 interface Call extends Attempts {
+  /** The path below /v1. */
+  target: string;
   /** The time at which it times out. */
   end: number;
   signal: AbortSignal | undefined;
@@ -40,8 +48,10 @@ export class Throttle {
   private until = 0;
   /** LASTS_MS after the last rejection. */
   private calmAt = 0;
-  /** Those that count for CROWDED_AFTER. */
-  private rejections = 0;
+  /** Of the recent calls. */
+  private rejectedShare = 0;
+  /** The end of STILL_CROWDED_SHARE. */
+  private crowdedUntil = 0;
   private recovery: ReturnType<typeof setTimeout> | undefined;
   private readonly held = new HeldCalls();
 
@@ -49,7 +59,7 @@ export class Throttle {
    * Makes an attempt when the limit allows it. Returns undefined if the call times out first, or if
    * too many calls are waiting.
    */
-  async run<R extends { value: unknown } | { error: { code: string } }>(call: Call, attempt: () => Promise<R>): Promise<R | undefined> {
+  async run<R extends { value: unknown } | { error: { code: string; message: string } }>(call: Call, attempt: () => Promise<R>): Promise<R | undefined> {
     call.signal?.throwIfAborted();
     const isFull = !this.hasPlace() && Date.now() < this.until;
     if (!isFull && this.held.length === 0) {
@@ -63,7 +73,8 @@ export class Throttle {
       if ('value' in result) {
         // One more for each round of requests, as in TCP.
         this.limit += 1 / Math.max(this.limit, MIN_LIMIT);
-      } else if (result.error.code === 'overloaded') {
+        if (!call.rejected) this.rejectedShare -= this.rejectedShare / RECENT_CALLS;
+      } else if (isStoreOverloaded(result.error, call.target)) {
         this.cutLimit(call);
       }
       return result;
@@ -104,19 +115,26 @@ export class Throttle {
   private cutLimit(past: Attempts): void {
     this.recoverLimit();
     let lowest = Math.min(this.limit, MIN_LIMIT);
-    if (!past.rejected && past.size < LARGE_BODY && this.held.length > 0) {
-      this.rejections++;
-      if (this.rejections >= CROWDED_AFTER) lowest = CROWDED_LIMIT;
+    if (!past.rejected && past.size < LARGE_BODY) {
+      const isCrowded = this.countRejection();
+      if (isCrowded && this.held.length > 0) lowest = CROWDED_LIMIT;
     }
     this.limit = Math.min(Math.max(this.inFlight * CUT, lowest), MAX_LIMIT);
     this.calmAt = Date.now() + LASTS_MS;
     this.until = this.calmAt;
   }
 
+  /** Reports whether the store is crowded. */
+  private countRejection(): boolean {
+    this.rejectedShare += (1 - this.rejectedShare) / RECENT_CALLS;
+    if (this.rejectedShare >= CROWDED_SHARE) this.crowdedUntil = Date.now() + LASTS_MS;
+    return this.rejectedShare >= STILL_CROWDED_SHARE && Date.now() < this.crowdedUntil;
+  }
+
   private recoverLimit(): void {
     if (Date.now() < this.calmAt) return;
     this.limit = Math.max(this.limit, MIN_LIMIT);
-    this.rejections = 0;
+    this.rejectedShare = 0;
   }
 
   /** The limit has to recover even if no request ends. Without held calls, no timer keeps the process alive. */

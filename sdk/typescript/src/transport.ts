@@ -169,7 +169,8 @@ export class Transport {
       // A node that hangs must not take the whole time while others could answer.
       const patience = tries < this.bases.length ? timeoutMs / 3 : Infinity;
       const probe = tries < this.bases.length && !options.atMostOnce;
-      const call = { sent: tries > 1, rejected: overloads > 0, size: request.init.body?.length ?? 0, end, signal: options.signal, classify };
+      const past = { sent: tries > 1, rejected: overloads > 0, size: request.init.body?.length ?? 0 };
+      const call = { ...past, target: request.target, end, signal: options.signal, classify };
       const sent = await this.throttle.run(call, () => {
         node = this.preferred.index; // other calls may have failed over while this one waited
         return this.attempt(request, this.bases[node]!, end, { patience, probe }, read);

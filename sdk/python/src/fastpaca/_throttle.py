@@ -18,10 +18,14 @@ from ._work import Work
 #: After `overloaded`, the limit is CUT of the requests in flight, from MIN_LIMIT to MAX_LIMIT.
 #: Hundreds pile up before a node rejects the first, and that many would delay its heartbeats.
 CUT, MIN_LIMIT, MAX_LIMIT = 0.75, 16, 32
-#: The limits of many clients add up. So CROWDED_LIMIT replaces MIN_LIMIT once CROWDED_AFTER
-#: different calls were rejected while others waited. One call that never fits must not slow down
-#: the rest.
-CROWDED_LIMIT, CROWDED_AFTER = 2, 3
+#: The limits of many clients add up. So CROWDED_LIMIT replaces MIN_LIMIT while calls wait, and the
+#: store rejects CROWDED_SHARE of the recent calls. That is more than the share of one leader in
+#: three. Only a call's first rejection counts: one that never fits must not slow down the rest.
+CROWDED_LIMIT, CROWDED_SHARE = 2, 0.4
+#: Suffices for LASTS after that, because lower limits reduce the rejections.
+STILL_CROWDED_SHARE = 0.15
+#: The span of the moving average that measures the share.
+RECENT_CALLS = 32
 #: A rejected body of this size does not count, or else a few slow uploads would hold all places.
 LARGE_BODY = 128 * 1024
 #: The seconds that the limit lasts after a request was last rejected or held back, and that it may
@@ -42,7 +46,8 @@ class Throttle:
         self._limit = 0.0
         self._until = 0.0
         self._calm_at = 0.0  # LASTS after the last rejection
-        self._rejections = 0  # those that count for CROWDED_AFTER
+        self._rejected_share = 0.0  # of the recent calls
+        self._crowded_until = 0.0  # the end of STILL_CROWDED_SHARE
         self._held = HeldCalls()
 
     async def enter(
@@ -109,24 +114,33 @@ class Throttle:
     def _recover_limit(self) -> None:
         if monotonic() >= self._calm_at:
             self._limit = max(self._limit, MIN_LIMIT)
-            self._rejections = 0
+            self._rejected_share = 0.0
 
-    def note_success(self) -> None:
+    def note_success(self, past: Attempts = _NO_ATTEMPTS) -> None:
         with self._lock:
             # One more for each round of requests, as in TCP.
             self._limit += 1 / max(self._limit, MIN_LIMIT)
+            if not past.rejected:
+                self._rejected_share -= self._rejected_share / RECENT_CALLS
 
     def note_overload(self, past: Attempts = _NO_ATTEMPTS) -> None:
         with self._lock:
             self._recover_limit()
             lowest = min(self._limit, MIN_LIMIT)
-            if not past.rejected and past.size < LARGE_BODY and self._held:
-                self._rejections += 1
-                if self._rejections >= CROWDED_AFTER:
+            if not past.rejected and past.size < LARGE_BODY:
+                is_crowded = self._count_rejection()
+                if is_crowded and self._held:
                     lowest = CROWDED_LIMIT
             self._limit = min(max(self._in_flight * CUT, lowest), MAX_LIMIT)
             self._calm_at = monotonic() + LASTS
             self._until = self._calm_at
+
+    def _count_rejection(self) -> bool:
+        """Reports whether the store is crowded."""
+        self._rejected_share += (1 - self._rejected_share) / RECENT_CALLS
+        if self._rejected_share >= CROWDED_SHARE:
+            self._crowded_until = monotonic() + LASTS
+        return self._rejected_share >= STILL_CROWDED_SHARE and monotonic() < self._crowded_until
 
 
 class Throttles:

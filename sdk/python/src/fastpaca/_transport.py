@@ -16,6 +16,7 @@ from ._checks import Checks
 from ._held import Attempts
 from ._network import Connection, Probe
 from ._nodes import Probes, preferred_of
+from ._overload import is_store_overloaded
 from ._pool import Lease, Pool
 from ._redirect import REDIRECTS_MAX, follow
 from ._request import Request
@@ -184,12 +185,13 @@ class Transport:
                 probe = functools.partial(self._probes.check, self.nodes[at])
             try:
                 value = await self._attempt(self.nodes[at], request, deadline, accept, probe)
-                throttle.note_success()
+                throttle.note_success(past)
                 return value
             except _Retryable as failed:
                 error, wait = failed.error, failed.wait
-                if error.code == "overloaded":
+                if is_store_overloaded(error, request.path):
                     throttle.note_overload(past)
+                if error.code == "overloaded":
                     past = past._replace(rejected=True)
                 past = past._replace(sent=True)
                 if self._preferred.index == at:  # otherwise another call has already moved on
