@@ -59,6 +59,14 @@ func (o *Owner) Require(ctx context.Context, chat core.Chat) error {
 	return err
 }
 
+// Passed returns the incarnation of the context with this id that has passed the check, or "".
+func (o *Owner) Passed(id string) string {
+	if o.id != id {
+		return ""
+	}
+	return o.incarnation
+}
+
 // Confirm is Check for the incarnation that a window has come from. Another user may have created
 // the context since the first check.
 func (o *Owner) Confirm(ctx context.Context, chat core.Chat, incarnation string) error {

@@ -76,7 +76,7 @@ func TestOutdatedPromptsDoNotPileUp(t *testing.T) {
 			}
 			require.Equal(t, 1, strings.Count(g.body(), "RULES"), g.body())
 			require.Contains(t, g.body(), "RULES 4")
-			require.Len(t, g.Live(id), 15, "each turn stores its prompt, question and reply")
+			require.Len(t, g.Live(id), 11, "only the newest prompt stays beside the questions and replies")
 		}
 	})
 }

@@ -255,6 +255,11 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 // post makes the POST that package turn describes.
 func (t *pendingTurn) post(ctx context.Context) (w turn.Window, err error) {
 	t.want.FreeCopies()
+	// The owner is confirmed only after the POST, which must not change another user's history.
+	t.want.Amends = turn.AnyIncarnation
+	if t.owner != nil {
+		t.want.Amends = t.owner.Passed(t.id)
+	}
 	w, t.response, err = t.chat().BeginTurn(ctx, t.key, &t.want, t.recall)
 	return w, err
 }

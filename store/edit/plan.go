@@ -41,8 +41,8 @@ func (e *BeyondEndError) Error() string {
 	return fmt.Sprintf("edit: there is no message %d yet", e.Seq)
 }
 
-// Plan is one attempt at an edit. Call one of Upsert, Rewrite, RewriteAt and Delete, and then
-// AppendCommand.
+// Plan is one attempt at an edit. Call one of Upsert, Rewrite, RewriteAt, Delete and Amend, and
+// then AppendCommand.
 type Plan struct {
 	*Finder
 	// Header begins the command. The caller sets it before planning.
@@ -161,6 +161,18 @@ func (p *Plan) Delete(id string, seq uint64) (err error) {
 		return err
 	}
 	return p.remove(steps)
+}
+
+// Amend plans to take live messages out of the live view, and to put the first messages of the body in
+// the places of others. It needs no Finder.Index.
+func (p *Plan) Amend(removed, replaced []uint64) error {
+	for i, seq := range replaced {
+		p.write(i, seq)
+		if err := p.editCopy(p.summary, seq, p.body.Message(i)); err != nil {
+			return err
+		}
+	}
+	return p.remove(removed)
 }
 
 // restoreMessages and restoreBytes bound what one command brings back into the window.

@@ -41,7 +41,8 @@ type entries struct {
 	next  uint64 // the place of the last message read; 0 once the start is in list
 	limit int
 
-	byHash map[uint64][]int // see with
+	byHash  map[uint64][]int // see with
+	prompts []entry          // the system messages that were passed so far, newest first
 }
 
 func sentEntries(sent []Print) entries {
@@ -80,6 +81,8 @@ func (l *entries) has(i int) bool {
 			e.answered = answered
 			answered = false
 			l.list = append(l.list, e)
+		} else if e.IsPrompt() {
+			l.prompts = append(l.prompts, e)
 		} else if e.sealed && len(l.list) > 0 {
 			l.list[len(l.list)-1].sealed = true // an item of reasoning belongs to the next item
 		}

@@ -21,15 +21,14 @@ func (t *start) gapsOfFork() func(seq uint64) bool {
 	return func(seq uint64) bool { return seq <= through+1 }
 }
 
-// gapsOfRequest is for a request that has lost its copies of purged messages, and follows so many
-// stored prompts.
-func (t *start) gapsOfRequest(prompts int) func(seq uint64) bool {
+// gapsOfRequest is for a request that has lost its copies of purged messages.
+func (t *start) gapsOfRequest() func(seq uint64) bool {
 	if t.Shortened { // the gateway has removed them
 		return func(uint64) bool { return true }
 	}
 	after := make([]uint64, len(t.out.Purged))
 	for earlier, index := range t.out.Purged {
-		after[earlier] = uint64(prompts+index-earlier) + 1
+		after[earlier] = uint64(index-earlier) + 1
 	}
 	return func(seq uint64) bool {
 		_, found := slices.BinarySearch(after, seq)

@@ -32,6 +32,8 @@ type Leader struct {
 	sideTurns Memory[sideTurn] // the newest of each linked context
 	responses Memory[string]   // see NoteResponse
 	retold    Memory[bool]     // see hasRetold
+	writers   Memory[writer]   // see writerOf
+	hidden    Memory[bool]     // see wasHidden
 	forkedMs  Memory[int64]    // see IsReplying
 	// roomsAtEnd has the room of the running turns that may make a summary due, by context.
 	roomsAtEnd Memory[uint64]
@@ -56,8 +58,8 @@ type start struct {
 	// selfContained says that the model can reply to the request alone: it holds a history, or
 	// none is stored.
 	selfContained bool
-	// lacksOnlyPrompts says that Result.LacksPrompt is the only reason why the model reads the request.
-	lacksOnlyPrompts bool
+	// outdated are the seqs of the late prompts that the window must lack, although they are still live.
+	outdated []uint64
 	// asSent is window.Turn.AsSent.
 	asSent  map[string][]byte
 	repairs int // how often parse has put another message in the place of one
@@ -75,8 +77,8 @@ func (t *start) log() *storedLog {
 }
 
 // Begin takes the lock of the context for the turn with this key, compares the request with the
-// stored history, and selects what the model reads. It writes nothing. recall may be nil. The result
-// refers to op.
+// stored history, and selects what the model reads. It writes only what amend.go describes. recall may
+// be nil. The result refers to op.
 func (l *Leader) Begin(op *store.Op, key string, r Request, recall *search.Recall) (*Window, error) {
 	op.ForModel(r.Model)
 	if err := op.Prepare(state.RulesKeep, "the gateway"); err != nil {

@@ -39,6 +39,9 @@ func (t *start) locate() error {
 	if out.Place == Side || out.Unseen {
 		out.Prompt = t.promptBefore(out.LastSeq + 1)
 	}
+	if err := t.amend(&match); err != nil {
+		return err
+	}
 	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
 		out.Cut = v.Ext.Edits.Up(out.Cut)
 	}
@@ -88,9 +91,6 @@ func (t *start) chooseReading(match *Result) {
 	switch {
 	case t.Owner == OwnerClient, t.isClientsThread(), match.Differs, match.Suspect, tooMany:
 		out.Reads = CutRequest
-	case match.LacksPrompt:
-		out.Reads = CutRequest
-		t.lacksOnlyPrompts = true
 	case match.Omits:
 		out.Reads = AlteredWindow
 	}

@@ -79,8 +79,10 @@ type Result struct {
 	Unknown int
 	// Differs says that the client has changed, added or removed a message before First.
 	Differs bool
-	// LacksPrompt says that it has removed a system message, which does not count for Differs; see prompts.go.
-	LacksPrompt bool
+	// OmittedPrompts are the places of the late system messages that it has removed, and UnstoredPrompts
+	// the resent ones without a live copy. Neither count for Differs; see prompts.go.
+	OmittedPrompts  []uint64
+	UnstoredPrompts []Print
 	// Omits says that it has left out older messages, tool steps or sealed reasoning.
 	Omits bool
 	// Retold are the replies that it has sent in the place of tool steps.

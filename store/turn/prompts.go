@@ -1,11 +1,6 @@
 package turn
 
-import (
-	"bytes"
-	"slices"
-
-	"github.com/fastpaca/context-store/window"
-)
+import "slices"
 
 // Some clients put their system prompt, or retrieved documents, after the history, and leave that
 // message out of the next request. Each turn stores its own, so the window would have all of them:
@@ -13,72 +8,60 @@ import (
 //	stored   q1 a1 p2 q2 a2
 //	sent     q1 a1 q2 a2 p3 q3
 //
-// Such a request has changed the history. A client whose system messages all open its request has
-// removed none: a stored one is then another writer's note, which the model must read.
-//
-// If that is the only change, the client still relies on the gateway to convert its roles and fields,
-// and to add the prompt that the back end has stored. So its messages are rendered, and not relayed.
+// Such a late prompt is hidden once a resent history omits it, like a regenerated reply. A note that the
+// back end has stored looks the same, and the model must read it. So amend.go checks the writer.
 
-// hasLatePrompt reports whether a request has a system message after its start.
-func hasLatePrompt(request []Print) bool {
-	start := 0
-	for start < len(request) && request[start].IsPrompt() {
-		start++
+// findOmittedPrompts sets OmittedPrompts and UnstoredPrompts. The request has the stored entries before
+// entry j, and no older one.
+func (m *matcher) findOmittedPrompts(j int) {
+	older := m.stored.get(j) // reading it passes the prompts after it
+	hasPrompts := len(m.stored.prompts) > 0 || len(m.sent.prompts) > 0
+	if !m.Quotes || !hasPrompts {
+		return
 	}
-	return slices.ContainsFunc(request[start:], Print.IsPrompt)
-}
-
-// lacksPrompt reports whether a system message that is stored between two places is not among the
-// messages that the request has there.
-func (m *matcher) lacksPrompt(sent []Print, after, end uint64) bool {
-	if end <= after+1 {
-		return false
-	}
-	resent := map[uint64]bool{}
-	for _, print := range sent {
-		if print.IsPrompt() {
-			resent[print.arguments] = true
+	copies := map[uint64]int{}
+	newest := m.sent.get(m.sent.firstQuestion(0))
+	var beforeQuestion uint64 // counts the new prompts there
+	for _, e := range m.sent.prompts {
+		if int(e.at) <= m.First {
+			copies[e.arguments]++
+		} else if e.at < newest.at {
+			beforeQuestion++
 		}
 	}
-	for place := m.log.Down(end - 1); place > after; place = m.log.Down(place - 1) {
-		shown := m.log.Shown(place)
-		if !shown.IsPrompt() || resent[shown.arguments] {
-			continue
-		}
+	oldest := m.stored.get(j - 1)
+	from := oldest.at
+	switch {
+	case j == 0 && older.at == 0:
+		return
+	case j == 0:
+		from = older.at
+	case oldest.asks():
+		// A client that puts prompts before its question has done so before the oldest one, too. Any
+		// other message there may be a lasting one that it has trimmed, or has sent only once.
+		from -= min(beforeQuestion, from)
+	}
+	for k, e := range m.stored.prompts {
 		// After an edit through the API, the client still has the earlier text.
-		former, _ := m.log.Former(place)
-		if !resent[former.arguments] {
-			return true
+		former, _ := m.log.Former(e.at)
+		// A first turn may have stored the client's copy of the back end's prompt.
+		isSecondCopy := k+1 < len(m.stored.prompts) && m.stored.prompts[k+1] == entry{Print: e.Print, at: e.at - 1}
+		switch {
+		case m.Cut > 0 && e.at >= m.Cut:
+		case isSecondCopy && copies[e.arguments] == 1:
+			m.OmittedPrompts = append(m.OmittedPrompts, e.at)
+		case copies[e.arguments] > 0:
+			copies[e.arguments]--
+		case former.IsPrompt():
+			copies[former.arguments]--
+		case e.at >= from:
+			m.OmittedPrompts = append(m.OmittedPrompts, e.at)
 		}
 	}
-	return false
-}
-
-// openingPrompts returns the stored system messages that precede the request's own messages, and their
-// seqs. Call it while op.View is that of the context.
-func (t *start) openingPrompts() (prompts [][]byte, seqs []uint64, err error) {
-	if !t.lacksOnlyPrompts {
-		return nil, nil, nil
-	}
-	log, edits := t.log(), t.op.View.Ext.Edits
-	sent := window.Turn{Instructions: t.Instructions, Prompt: t.promptField()}
-	for place := edits.Up(1); place <= log.Last() && log.Shown(place).IsPrompt(); place = edits.Up(place + 1) {
-		seq, shown := edits.Shown(place), log.Shown(place)
-		stored := messageInMemory(&t.op.View, seq)
-		if stored == nil {
-			stored, err = t.history.Message(seq)
-			if err != nil {
-				return nil, nil, err
-			}
+	slices.Reverse(m.OmittedPrompts)
+	for _, e := range m.sent.prompts {
+		if int(e.at) <= m.First && copies[e.arguments] > 0 {
+			m.UnstoredPrompts = append(m.UnstoredPrompts, e.Print)
 		}
-		// The client's own prompt of the first turn is as outdated as its later ones.
-		isOutdated := bytes.Contains(stored, []byte(window.InstructionsMark))
-		isCopy := func(p Print) bool { return p.IsPrompt() && p.arguments == shown.arguments }
-		if isOutdated || sent.Repeats(stored) || slices.ContainsFunc(t.inputPrints(), isCopy) {
-			continue
-		}
-		prompts = append(prompts, bytes.Clone(stored))
-		seqs = append(seqs, seq)
 	}
-	return prompts, seqs, log.err
 }

@@ -6,27 +6,33 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestRemovedPromptChangesTheHistory(t *testing.T) {
+func TestOmittedPrompts(t *testing.T) {
 	for _, c := range []struct {
 		name, stored, sent string
-		lacks              bool
+		omitted            []uint64
 	}{
-		{"before the question", "a A sys1 b B", "a A b B sys2 c", true},
-		{"after the question", "a sys1 A", "a A b sys2", true},
-		{"the same text", "a A sys b B", "a A b B sys c", true},
-		{"one of two", "a A sys1 sys2 b B", "a A sys1 b B c", true},
-		{"before joined texts", "a sys1 tool A", "a WaitA b sys2", true},
-		{"all resent", "a A sys1 b B", "a A sys1 b B sys2 c", false},
-		{"edited through the API", "a A sys1>sys3 b B", "a A sys1 b B sys2 c", false},
-		{"deleted through the API", "a A -sys1 b B", "a A b B sys2 c", false},
-		{"another writer's note", "a A sys b B", "a A b B c", false},
-		{"and a prompt at the start", "sys1 a A sys b B", "sys1 a A b B c", false},
-		{"after the resent messages", "a A sys1", "a A sys2 b", false},
-		{"before the resent messages", "a A sys1 b B", "b B sys2 c", false},
-		{"no history", "a sys1 A", "b sys2", false},
+		{"before the question", "a A sys1 b B", "a A b B sys2 c", []uint64{3}},
+		{"after the question", "a sys1 A", "a A b sys2", []uint64{2}},
+		{"the same text", "a A sys b B", "a A b B sys c", []uint64{3}},
+		{"one of two", "a A sys1 sys2 b B", "a A sys1 b B c", []uint64{4}},
+		{"the older of two copies", "a sys A b sys B", "a A b sys B c", []uint64{2}},
+		{"before joined texts", "a sys1 tool A", "a WaitA b sys2", []uint64{2}},
+		{"a copy of the stored prompt", "sys sys a A", "sys a A b", []uint64{2}},
+		{"all resent", "a A sys1 b B", "a A sys1 b B sys2 c", nil},
+		{"edited through the API", "a A sys1>sys3 b B", "a A sys1 b B sys2 c", nil},
+		{"deleted through the API", "a A -sys1 b B", "a A b B sys2 c", nil},
+		{"without a new one", "a A sys b B", "a A b B c", []uint64{3}},
+		{"before the first question", "sys0 sys1 a A", "a A sys2 b", []uint64{2}},
+		{"an opening prompt that was sent once", "sys0 a sys1 A", "a A b sys2", []uint64{3}},
+		{"and stays after the next one is hidden", "sys0 -sys1 a A sys2 b B", "a A b B sys3 c", []uint64{5}},
+		{"after the resent messages", "a A sys1", "a A sys2 b", []uint64{3}},
+		{"right before the resent messages", "a A sys1 b B", "b B sys2 c", []uint64{3}},
+		{"trimmed with the older turns", "a A sys1 b B", "b B c", nil},
+		{"in an older turn", "a sys1 A b B", "b B c sys2", nil},
+		{"no history", "a sys1 A", "b sys2", nil},
 	} {
 		got := Match(testPrints.OfAll(parse(c.sent)), newLog(c.stored), Options{})
-		assert.Equal(t, c.lacks, got.LacksPrompt, c.name)
+		assert.Equal(t, c.omitted, got.OmittedPrompts, c.name)
 		assert.False(t, got.Differs, c.name)
 		assert.Zero(t, got.Cut, c.name)
 	}

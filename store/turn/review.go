@@ -5,7 +5,7 @@ import "slices"
 // review is a diff of both lists before the point where they part, from the newest message to the
 // oldest. Equal messages pair up, and each gap between two pairs is judged by what it holds.
 
-// review sets Purged, Differs, LacksPrompt and Omits.
+// review sets Purged, Differs, Omits and the fields for prompts.
 func (m *matcher) review(at point) {
 	// The gap ends before these: a position in the request, and a place.
 	sentEnd := uint64(m.First) + 1
@@ -18,8 +18,6 @@ func (m *matcher) review(at point) {
 	}
 	// What follows the point is stored as new. Only the newest input may repeat a purged text.
 	m.dropRemembered(min(m.prefill+1, at.i), at.i, m.rememberedAnywhere())
-	mayRemovePrompts := m.Quotes && hasLatePrompt(m.request)
-	newestResent := m.stored.get(at.j).at
 	// Bounded: each round passes at least one sent message.
 	for {
 		next := m.nextPair(at)
@@ -32,14 +30,12 @@ func (m *matcher) review(at point) {
 		if sent.at == 0 {
 			m.Omits = m.Omits || m.stored.has(at.j)
 			m.Differs = m.Differs || m.startsOver(at.j)
+			m.findOmittedPrompts(at.j)
 			m.dropUnplaced(m.Forgotten)
 			m.Purged = slices.Compact(slices.Sorted(slices.Values(m.Purged)))
 			return
 		}
 		m.Differs = m.Differs || sent.arguments != stored.arguments
-		if mayRemovePrompts && !m.LacksPrompt {
-			m.LacksPrompt = m.lacksPrompt(m.request[sent.at:sentEnd-1], stored.at, min(placeEnd, newestResent))
-		}
 		at = point{next.i + 1, next.j + 1}
 		// Reading the next entries has added the reasoning before these two.
 		m.sent.has(at.i)

@@ -161,6 +161,9 @@ type Request struct {
 	StandardFields bool `json:",omitempty"`
 	// Model sets the price of the images in Input. An earlier release counts them by the estimator.
 	Model string `json:",omitempty"`
+	// Amends is the incarnation whose owner the caller has checked, or AnyIncarnation. The turn changes the
+	// stored history of no other; see amend.go. An earlier release sends none, and ignores it.
+	Amends string `json:",omitempty"`
 	// Tools says that the model may call tools.
 	Tools bool
 	// MaxNewBytes is the most that the caller's node has memory for beside a resent history. It is 0

@@ -61,6 +61,11 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 	if err := t.addInstructions(r); err != nil {
 		return err
 	}
+	if len(t.outdated) > 0 {
+		if err := t.op.PreviewRemoval(t.outdated); err != nil {
+			return err
+		}
+	}
 	if err := t.preview(input); err != nil {
 		return err
 	}

@@ -1,0 +1,126 @@
+package turn
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+)
+
+// A turn may amend the stored history before its model is called, so that the window follows the
+// client's history. That is the only write of Begin, and a repeated Begin finds nothing left to write.
+// prompts.go finds the outdated system messages.
+
+// AnyIncarnation is the Request.Amends of a caller that may write to the context whoever owns it.
+const AnyIncarnation = "*"
+
+// amendment is one command that changes the live view.
+type amendment struct {
+	hidden []uint64 // places
+}
+
+// amend stores the changes of a resent history, and updates match.
+func (t *start) amend(match *Result) error {
+	ownsHistory := t.mayReadRequest() && t.Thread <= MainIfFree && t.out.Place == Here
+	if !ownsHistory || t.op.View.Ext == nil || t.out.Busy {
+		return nil
+	}
+	log := t.log()
+	var a amendment
+	t.hidePrompts(log, match, &a)
+	if log.err != nil {
+		return log.err
+	}
+	if len(a.hidden) == 0 {
+		return nil
+	}
+	stored, err := t.commitAmendment(log, &a)
+	if stored {
+		edits := t.op.View.Ext.Edits
+		t.outdated = slices.DeleteFunc(t.outdated, edits.Left)
+	}
+	return err
+}
+
+// hidePrompts adds the late prompts of earlier turns that the request omits to a, and to t.outdated.
+func (t *start) hidePrompts(log *storedLog, match *Result, a *amendment) {
+	summarized, claimed := summaryReach(&t.op.View)
+	for _, place := range match.OmittedPrompts {
+		// Hiding a message withdraws its summary. The model does not read that message anyway.
+		if place <= summarized || t.op.View.Ext.Edits.Left(place) {
+			continue
+		}
+		// A trimmed history may begin with it, and it is then among the instructions.
+		if log.writerOf(place) != gatewayWriter || t.repeats(place) {
+			continue
+		}
+		t.outdated = append(t.outdated, place)
+		if place > claimed { // otherwise the summary that is being written would be discarded
+			a.hidden = append(a.hidden, place)
+		}
+	}
+	// Only a side request or another tab has omitted this one. No command puts it back in its place.
+	if slices.ContainsFunc(match.UnstoredPrompts, log.wasHidden) {
+		match.Differs = true
+	}
+}
+
+// summaryReach returns the last place that the summary covers, and the last that a worker has claimed.
+func summaryReach(v *state.View) (summarized, claimed uint64) {
+	if len(v.Ext.Head.SummaryMsgs()) > 0 {
+		summarized = v.Ext.Head.SummaryTo
+	}
+	if v.Ext.Claim != nil {
+		claimed = v.Ext.Claim.Through
+	}
+	return summarized, claimed
+}
+
+// commitAmendment reports whether it has stored a. A turn does not fail for want of that, as on a full
+// disk or beside another edit: the next one finds the same changes.
+func (t *start) commitAmendment(log *storedLog, a *amendment) (stored bool, err error) {
+	mayWrite := t.Amends == AnyIncarnation || t.Amends == t.out.Incarnation
+	if t.ReadOnly || !mayWrite {
+		return false, nil
+	}
+	compared := t.op.View
+	var removed []uint64
+	var prints []Print
+	for _, place := range a.hidden {
+		removed = append(removed, compared.Ext.Edits.Shown(place))
+		prints = append(prints, log.Shown(place))
+	}
+	err = t.op.Amend(removed, nil)
+	if err == store.ErrNotLeader {
+		return false, err
+	}
+	if err != nil {
+		t.op.View = compared
+		return false, nil
+	}
+	for _, print := range prints {
+		t.leader.hidden.Put(log.hiddenKey(print), true)
+	}
+	return true, t.readAmended()
+}
+
+// readAmended reads the context after an amendment.
+func (t *start) readAmended() error {
+	incarnation := t.out.Incarnation
+	t.out.State = State{Held: t.out.Held}
+	if err := readState(t.op, &t.out.State); err != nil {
+		return err
+	}
+	if t.out.Incarnation != incarnation {
+		return store.Outcome(state.CodeNotFound)
+	}
+	return nil
+}
+
+// wasHidden reports whether the leader remembers that a turn has hidden a message with this text. Unlike
+// one that was deleted through the API, the model must read it if the client sends it again.
+func (l *storedLog) wasHidden(print Print) bool { return l.leader.hidden.Get(l.hiddenKey(print)) }
+
+func (l *storedLog) hiddenKey(print Print) uint64 {
+	return Key([3]uint64{l.identity, print.hash, print.arguments})
+}

@@ -1,0 +1,68 @@
+package turn
+
+import (
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// A turn stores its input and its reply in one write, whose last message has the record. So the log shows
+// which messages came through the gateway, also in the data of earlier releases and in a fork.
+
+// maxWrite is the most messages of one write.
+const maxWrite = 1000
+
+// writer says how a message came into the log.
+type writer uint8
+
+const (
+	// unknownWriter is that of a message that cannot be read, or whose turn has lost its record to a purge.
+	unknownWriter writer = iota
+	gatewayWriter
+	backEndWriter
+)
+
+// writerOf returns the writer of the message with a seq.
+func (l *storedLog) writerOf(seq uint64) writer {
+	key := func(seq uint64) uint64 { return Key([2]uint64{l.firstPrintKey(), seq}) }
+	if known := l.leader.writers.Get(key(seq)); known != unknownWriter {
+		return known
+	}
+	found, last := l.searchRecord(seq)
+	// Each message of an imported history would search the same write again.
+	for ; found != unknownWriter && seq <= last; seq++ {
+		l.leader.writers.Put(key(seq), found)
+	}
+	return found
+}
+
+// searchRecord reads the rest of the write that has a seq. The result holds up to the seq last.
+func (l *storedLog) searchRecord(seq uint64) (found writer, last uint64) {
+	v := &l.op.View
+	version := v.Slot(seq).Version // 0 for a message that has left memory
+	var writtenMs int64
+	found = backEndWriter
+	for last = seq; last <= min(v.Last, seq+maxWrite); last++ {
+		json, ok := l.history.Lookup(last)
+		if !ok {
+			return unknownWriter, last
+		}
+		_, ms, _ := state.StoredFacts(json)
+		if last == seq {
+			writtenMs = ms
+		}
+		// Two writes may share a millisecond, and a fork gives many writes one version.
+		hasOtherVersion := version > 0 && v.Slot(last).Version != version
+		if ms != writtenMs || hasOtherVersion {
+			break
+		}
+		if isPlaceholder(json) {
+			found = unknownWriter
+		}
+		// With another seq, the record is a client's copy.
+		r := record.Of(json)
+		if r != nil && r.Seq == last && r.Source != record.SourceClient {
+			return gatewayWriter, last
+		}
+	}
+	return found, last - 1
+}
