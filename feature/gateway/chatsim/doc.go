@@ -1,0 +1,12 @@
+// Package chatsim simulates chat clients against a whole node in fake time. It has only tests.
+//
+// A seed selects a kind of client, a mode and a protocol, and then the actions of a user and of a back
+// end. The simulation keeps the conversation that the user sees. After each request it compares that
+// with what the model has read and what the store has.
+//
+// Each text has a unique mark such as [q3], so all comparisons are between lists of marks.
+// testdata/failures.txt counts the chats that fail, and a count that rises fails the test.
+//
+//	go test ./feature/gateway/chatsim -v -seed 42   # replay one chat, and print its requests
+//	go test ./feature/gateway/chatsim -update       # rewrite the table; with -short only its first seeds
+package chatsim

@@ -1,0 +1,143 @@
+package chatsim_test
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
+)
+
+// actAsUser does one thing in the UI. Each ends with a question, since only a request tells the gateway.
+func (c *chat) actAsUser() {
+	if len(c.tab) < 2 && c.mode != full || len(c.tab) == 0 {
+		c.ask()
+		return
+	}
+	actions := []func(){c.ask, c.ask, c.ask, c.ask, c.ask, c.ask, c.ask, c.sayYes, c.sayYes}
+	if !c.has(sendsOnlyNew) {
+		actions = append(actions, c.regenerate, c.regenerate, c.edit, c.switchTabs)
+	}
+	if !c.has(sendsOnlyNew) && c.revises {
+		actions = append(actions, c.correct, c.correct, c.deleteExchange, c.deleteReply)
+	}
+	testnode.OneOf(c.rng, actions...)()
+}
+
+func (c *chat) ask() {
+	c.log("the user asks")
+	c.answer(c.newExchange(c.newMark(question)))
+}
+
+func (c *chat) sayYes() {
+	c.log("the user says yes")
+	c.answer(exchange{question: yes})
+}
+
+// pickReplaced returns the index of an exchange that the user may replace, mostly the newest, or -1.
+func (c *chat) pickReplaced() int {
+	// Only full promises to edit the first question.
+	oldest := 1
+	if c.mode == full {
+		oldest = 0
+	}
+	oldest = max(oldest, c.compacted)
+	if oldest >= len(c.tab) {
+		return -1
+	}
+	return max(oldest, len(c.tab)-testnode.OneOf(c.rng, 1, 1, 1, 2, 3))
+}
+
+func (c *chat) regenerate() {
+	index := c.pickReplaced()
+	if index < 0 || c.isChangedByBackEnd(c.tab[index].question) {
+		c.ask()
+		return
+	}
+	old := c.tab[index]
+	c.log("the user regenerates %s", old.reply)
+	c.replaceFrom(index, exchange{lasting: old.lasting, question: old.question, file: old.file})
+}
+
+func (c *chat) edit() {
+	index := c.pickReplaced()
+	if index < 0 {
+		c.ask()
+		return
+	}
+	c.log("the user edits %s", c.tab[index].question)
+	c.replaceFrom(index, exchange{lasting: c.tab[index].lasting, question: c.newMark(question)})
+}
+
+// replaceFrom replaces the exchanges from an index on. After an error, the UI shows them again.
+func (c *chat) replaceFrom(index int, e exchange) {
+	before := c.tab
+	c.tab = c.tab[:index]
+	c.noteChange()
+	if !c.answer(e) {
+		c.tab = before
+	}
+}
+
+// switchTabs opens a second tab, or asks in the other one, which has not seen the turns since.
+func (c *chat) switchTabs() {
+	if c.otherTab == nil || c.has(sendsLastTurns) {
+		c.otherTab = c.tab
+		c.ask()
+		return
+	}
+	c.log("the user switches tabs")
+	c.tab, c.otherTab = c.otherTab, c.tab
+	c.noteChange()
+	c.ask()
+}
+
+// pickRevised returns the index of an exchange between two messages of the next request, or -1. A
+// change before them could not be told from a missing beginning.
+func (c *chat) pickRevised() int {
+	oldest := c.firstSent() + 1
+	if oldest >= len(c.tab) {
+		return -1
+	}
+	index := oldest + c.rng.IntN(len(c.tab)-oldest)
+	e := c.tab[index]
+	if e.omitted || c.isTouchedByBackEnd(e) {
+		return -1
+	}
+	c.tab = slices.Clone(c.tab)
+	c.otherTab = nil
+	c.noteChange()
+	c.revised = true
+	return index
+}
+
+// correct changes an old question or reply, and keeps the later messages.
+func (c *chat) correct() {
+	index := c.pickRevised()
+	if index >= 0 {
+		e := &c.tab[index]
+		changed := testnode.OneOf(c.rng, &e.question, &e.reply)
+		corrected := c.newMark(changed.kind())
+		c.log("the user corrects %s to %s", *changed, corrected)
+		c.noteCorrection(*changed, corrected)
+		*changed = corrected
+	}
+	c.ask()
+}
+
+func (c *chat) deleteExchange() {
+	index := c.pickRevised()
+	if index >= 0 {
+		c.log("the user deletes the exchange of %s", c.tab[index].reply)
+		c.noteDeletion(index)
+		c.tab = slices.Delete(c.tab, index, index+1)
+	}
+	c.ask()
+}
+
+func (c *chat) deleteReply() {
+	index := c.pickRevised()
+	if index >= 0 {
+		c.log("the user deletes %s", c.tab[index].reply)
+		c.tab[index].omitted = true
+	}
+	c.ask()
+}
