@@ -106,7 +106,7 @@ ORACLE := -tags oracle
 # processes or has no concurrency. test-race adds the Go client and the concurrent tests of window,
 # and jepsen-short the fault harness.
 NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/found ./window/... \
-  ./shard/state/legacy ./store/body ./store/edit ./feature/markdown ./cmd/fastpaca/transfer/chatfile ./bench/chart ./bench/hist \
+  ./shard/state/legacy ./store/body ./store/edit ./feature/gateway/chatsim ./feature/markdown ./cmd/fastpaca/transfer/chatfile ./bench/chart ./bench/hist \
   $(addprefix ./internal/,backoff bitfix jsonscan sse utf testkit/suite/runner testkit/suite/typecheck)
 
 $(REPORTER): deploy/tools/gotestsum/go.mod
@@ -226,6 +226,7 @@ SEARCH = $(STATIC) $(GO) test -count=1 -timeout 1h
 searches: ## property tests with more seeds than make test-full
 	$(SEARCH) ./jepsen/inputs -run '^TestSequences$$' -sequences 200
 	$(SEARCH) ./feature/gateway -run '^Test(Differential|RolesAlternate|OneBadTurn.*)$$' -seeds 5 -seam-seeds 300 -accident-seeds 3000
+	$(SEARCH) -tags fewshards ./feature/gateway/chatsim -seeds 4320
 	$(SEARCH) ./feature/gateway -run '^TestPurgeByAgeLosesNoNewerChat$$' -retention-seeds 40
 	$(SEARCH) ./window -run '^TestContract$$' -seeds 42
 	$(SEARCH) ./httpd -run '^TestPurgesFollowMoves$$' -move-seeds 2000

@@ -8,5 +8,5 @@
 // testdata/failures.txt counts the chats that fail, and a count that rises fails the test.
 //
 //	go test ./feature/gateway/chatsim -v -seed 42   # replay one chat, and print its requests
-//	go test ./feature/gateway/chatsim -update       # rewrite the table; with -short only its first seeds
+//	go test ./feature/gateway/chatsim -v -update    # rewrite the table; with -short only its first seeds
 package chatsim

@@ -31,7 +31,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestChats(t *testing.T) {
-	suite.Sequential(t)
 	if *oneSeed >= 0 {
 		c := simulate(t, *oneSeed, *oneSeed+1)[0]
 		fmt.Println(strings.Join(c.trace, "\n"))
