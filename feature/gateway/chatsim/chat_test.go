@@ -123,7 +123,6 @@ func (c *chat) call(r *request) outcome {
 			require.NoError(w.T, err, "seed %d", c.seed)
 		}
 		stop()
-		w.awaitStop()
 	} else {
 		all, err := io.ReadAll(response.Body)
 		require.NoError(w.T, err, "seed %d", c.seed)

@@ -154,6 +154,9 @@ func (c *chat) answer(e exchange) bool {
 	if !send(final) {
 		return false
 	}
+	if final.stopped {
+		c.world.awaitStop()
+	}
 	c.tab = append(slices.Clip(c.tab), e)
 	c.checkStored()
 	return true
