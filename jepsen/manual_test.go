@@ -127,13 +127,27 @@ func TestPagesShowTheirFiles(t *testing.T) {
 		require.NoError(t, err)
 		return string(text)
 	}
-	shown := strings.Contains(read("docs/tutorial.md"), "```python\n"+read("examples/tutorial/assistant.py")+"```\n")
-	require.True(t, shown, "docs/tutorial.md differs from examples/tutorial/assistant.py: copy the program")
+	f := func(page, language, file string) {
+		t.Helper()
+		shown := strings.Contains(read(page), "```"+language+"\n"+read(file)+"```\n")
+		require.True(t, shown, "%s differs from %s: copy the program", page, file)
+	}
+	f("docs/tutorial.md", "python", "examples/tutorial/assistant.py")
+	f("docs/ai-sdk.md", "ts", "examples/ai-chat/server.ts")
+
+	excerpt := func(page, language string) string {
+		block := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(read(page))
+		require.NotNil(t, block, page)
+		return block[1]
+	}
+	require.Contains(t, read("examples/tutorial/assistant.ts"), excerpt("docs/tutorial-typescript.md", "ts"))
+	unindented := strings.ReplaceAll(read("examples/ai-chat/page.tsx"), "\n  ", "\n")
+	require.Contains(t, unindented, excerpt("docs/ai-sdk.md", "tsx"))
 }
 
 // TestRecipePages runs the pages whose commands need only one new store.
 func TestRecipePages(t *testing.T) {
-	for name, outputs := range map[string]int{"conversations": 3, "deletion": 2} {
+	for name, outputs := range map[string]int{"concepts": 1, "conversations": 3, "deletion": 2} {
 		t.Run(name, func(t *testing.T) {
 			p := openPage(t, "docs/"+name+".md")
 			p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")

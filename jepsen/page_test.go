@@ -41,7 +41,7 @@ type page struct {
 	env  []string          // of the servers
 	kill map[string]func() // command of a server -> ends it with SIGKILL
 
-	exports []string // the export lines so far, which later blocks of the same terminal see
+	exports []string // the export and cd lines so far, which later blocks of the same terminal see
 	python  string   // runs the python blocks; without it they are only shown
 
 	commands, outputs int // that were run, and compared
@@ -53,7 +53,7 @@ type pageBlock struct{ kind, text string }
 var (
 	pageFence  = regexp.MustCompile("(?ms)^```([a-z]*)\n(.*?)^```$")
 	pagePort   = regexp.MustCompile(`(?:localhost|127\.0\.0\.1):(\d{4})\b`)
-	pageServer = regexp.MustCompile(`^(make run|bin/fastpaca server|python3 examples/(chat/|tutorial/mock))`)
+	pageServer = regexp.MustCompile(`^(make run|npm start|bin/fastpaca server|python3 examples/(chat/|tutorial/mock))`)
 	pageMoment = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 	pageUUID   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	pageClaim  = regexp.MustCompile(`"claim_id":"\d+"`)
@@ -163,7 +163,7 @@ func (p *page) block(text string) string {
 		switch {
 		case pageServer.MatchString(line):
 			p.start(line)
-		case strings.HasPrefix(line, "export "):
+		case strings.HasPrefix(line, "export "), strings.HasPrefix(line, "cd "):
 			p.exports = append(p.exports, line)
 		default:
 			script = append(script, line)
@@ -213,6 +213,9 @@ func (p *page) start(line string) {
 	if strings.HasPrefix(line, "make run") {
 		cmd.Dir = ".."
 		url = "http://" + p.at("4000") + "/health/ready"
+	} else if line == "npm start" { // needs the directory and the keys of its terminal
+		cmd.Args[2] = p.here(strings.Join(p.exports, "\n") + "\nexec " + line)
+		url = "http://" + p.at("3000") + "/"
 	} else if _, listen, found := strings.Cut(p.here(line), "--listen "); found {
 		listen, _, _ = strings.Cut(listen, " ")
 		url = "http://" + listen + "/health/ready"

@@ -33,9 +33,11 @@ type way struct {
 
 // adapterWays are the programs of the frameworks' guides.
 func adapterWays(t *testing.T) []way {
-	aiSDK := printed(t, "ai-sdk", "js", "A-19")
-	aiClaude := withLines(t, aiSDK, printed(t, "ai-sdk", "js", "claude"))
-	option := func(program string) string { return withLines(t, program, printed(t, "ai-sdk", "js", "recallTokens")) }
+	aiSDK := printed(t, "ai-sdk-reference", "js", "A-19")
+	aiClaude := withLines(t, aiSDK, printed(t, "ai-sdk-reference", "js", "claude"))
+	option := func(program string) string {
+		return withLines(t, program, printed(t, "ai-sdk-reference", "js", "recallTokens"))
+	}
 	agent := printed(t, "langgraph", "js", "A-19")
 	agentClaude := withLines(t, agent, printed(t, "langgraph", "js", "claude"))
 	// The graph runs without the agent's turns, because only the agent's windows have notes.
@@ -74,7 +76,7 @@ func clientWays(t *testing.T) []way {
 	marked := func(field, format string) func(string) string {
 		return func(program string) string {
 			call := fmt.Sprintf("%s: markBeforeRecall(messages, %q) })", field, format)
-			return printed(t, "search", "js", "markBeforeRecall") + replaced(t, parameters(program), `(input: )?messages }\)`, call)
+			return printed(t, "search-reference", "js", "markBeforeRecall") + replaced(t, parameters(program), `(input: )?messages }\)`, call)
 		}
 	}
 	return []way{

@@ -27,7 +27,7 @@ func TestFrameworkPages(t *testing.T) {
 		threeTurns = twoTurns + `.*(Reply 1|msg_1).*Order both`
 	)
 	for _, c := range []struct{ page, python, chat, lastRequest string }{
-		{"ai-sdk", "", "chat-1", threeTurns + `.*"name":"stock"`},
+		{"ai-sdk-reference", "", "chat-1", threeTurns + `.*"name":"stock"`},
 		{"openai-agents", "", "chat-1", threeTurns + `.*French`},
 		{"openai-agents", "oldest", "chat-1", twoTurns},
 		{"langgraph", "", "langgraph:chat-1", threeTurns},
@@ -67,9 +67,9 @@ func TestFrameworkPages(t *testing.T) {
 		})
 	}
 	t.Run("sidebar", func(t *testing.T) {
-		docs, err := filepath.Abs("../../docs")
+		example, err := filepath.Abs("../../examples/sidebar.js")
 		require.NoError(t, err)
-		node(t, dir, append(script.NewCluster(t, 3).Env(), "DOCS="+docs), "client/sidebar.test.js")
+		node(t, dir, append(script.NewCluster(t, 3).Env(), "EXAMPLE="+example), "client/sidebar.test.js")
 	})
 	t.Run("ai-sdk routes", func(t *testing.T) {
 		docs, err := filepath.Abs("../../docs")

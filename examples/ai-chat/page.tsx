@@ -56,9 +56,10 @@ function Chat({ id, stored, onSent }: { id: string; stored: UIMessage[]; onSent:
     resume: stored.length > 0, // after a refresh in the middle of an answer
     sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
     transport: new DefaultChatTransport({
+      api: `/api/chat/${id}`,
       // The store has the conversation: the newest message is enough.
       prepareSendMessagesRequest: ({ messages, trigger, messageId }) => ({
-        body: { id, message: messages.at(-1), trigger, messageId },
+        body: { message: messages.at(-1), trigger, messageId },
       }),
       prepareReconnectToStreamRequest: () => ({ api: `${path}?seen=${newest.current}` }),
     }),

@@ -1,16 +1,20 @@
-/** The back end: it asks the model, and the store keeps the chats. */
 import { serve } from '@hono/node-server';
 import { serveStatic } from '@hono/node-server/serve-static';
 import { isStepCount, streamText, tool } from 'ai';
-import { Hono } from 'hono';
+import { Hono, type Context } from 'hono';
 import { z } from 'zod';
-import { createClient } from '@fastpaca/fastpaca';
+import { createClient, FastpacaError } from '@fastpaca/fastpaca';
 import { answerChat, loadChat, resumeChat, stopChat } from '@fastpaca/fastpaca/ai';
 import { model } from './model';
+import { userOf } from './session';
 
-const client = createClient({ baseUrl: process.env.FASTPACA_ADDR, apiKey: process.env.FASTPACA_API_KEY });
-const user = { client, owner: { user: 'demo' } }; // take the name from your session
-const app = new Hono();
+const client = createClient(); // reads FASTPACA_ADDR and FASTPACA_API_KEY
+const eraser = createClient({ apiKey: process.env.ERASE_KEY });
+
+// The keys reach only ids with this prefix. The browser's ids lack it.
+const PREFIX = 'shop:';
+const idOf = (c: Context) => PREFIX + c.req.param('id');
+const accessOf = (c: Context) => ({ client, owner: { user: userOf(c) } });
 
 const tools = {
   order: tool({
@@ -20,23 +24,45 @@ const tools = {
   }),
 };
 const toolApproval = { order: 'user-approval' } as const;
+const providerOptions = { openai: { store: false } };
 
-app.post('/api/chat', async ({ req }) => {
-  const request = await req.json();
-  const title = request.message?.parts?.map((part: { text?: string }) => part.text ?? '').join(' ').slice(0, 60);
-  const options = { ...user, tools, budgetTokens: 100_000, context: { metadata: { title } } };
-  return answerChat(request, ({ args }) => streamText({ model, toolApproval, stopWhen: isStepCount(20), ...args }), options);
+const app = new Hono();
+app.post('/api/chat/:id', async c => {
+  const request = { ...(await c.req.json()), id: idOf(c) };
+  const title = request.message?.parts?.[0]?.text?.slice(0, 60);
+  const context = { policy: { strategy: 'budget', config: { keep_first: 1 } }, metadata: { title } } as const;
+  return answerChat(
+    request,
+    ({ args }) => streamText({ model, providerOptions, toolApproval, stopWhen: isStepCount(20), ...args }),
+    { ...accessOf(c), tools, budgetTokens: 100_000, context },
+  );
 });
-app.get('/api/chat/:id/stream', ({ req }) => resumeChat(req.param('id'), { ...user, seen: req.query('seen') }));
-app.delete('/api/chat/:id/stream', ({ req }) => stopChat(req.param('id'), user));
-app.get('/api/chat/:id', async c => c.json(await loadChat(c.req.param('id'), { ...user, includeSystem: false })));
+app.get('/api/chat/:id', async c => c.json(await loadChat(idOf(c), { ...accessOf(c), includeSystem: false })));
+app.get('/api/chat/:id/stream', c => resumeChat(idOf(c), { ...accessOf(c), seen: c.req.query('seen') }));
+app.delete('/api/chat/:id/stream', c => stopChat(idOf(c), accessOf(c)));
+
 app.get('/api/chats', async c => {
   const chats = [];
-  for await (const { id, metadata } of client.contexts({ owner: user.owner, status: 'active', pageSize: 50 })) {
-    chats.push({ id, title: metadata?.title });
+  for await (const { id, metadata } of client.contexts({ owner: { user: userOf(c) }, status: 'active' })) {
+    chats.push({ id: id.slice(PREFIX.length), title: metadata?.title });
     if (chats.length === 50) break;
   }
   return c.json(chats);
+});
+app.delete('/api/chat/:id', async c => {
+  const chat = await client.get(idOf(c), { user: userOf(c) });
+  await chat.delete();
+  return c.body(null, 204);
+});
+app.delete('/api/account', async c => {
+  const receipt = await eraser.purgeContexts({ owner: { user: userOf(c) } });
+  return c.json({ erased: receipt.count });
+});
+
+app.onError((error, c) => {
+  if (error instanceof FastpacaError && error.code === 'context_not_found') return c.json({ error: 'no such chat' }, 404);
+  console.error(error);
+  return c.json({ error: 'internal error' }, 500);
 });
 app.use(serveStatic({ root: 'public' }));
 

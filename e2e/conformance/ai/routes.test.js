@@ -12,9 +12,9 @@ const NEXT = 'data:text/javascript,export const awaited = []; export const after
 test('the routes of the manual', async () => {
   const prompts = [];
   globalThis.AI_SDK_DEFAULT_PROVIDER = { languageModel: name => model(({ prompt }) => (prompts.push(prompt), words(`I am ${name}.`))) };
-  const manual = await readFile(`${process.env.DOCS}/ai-sdk.md`, 'utf8');
+  const manual = await readFile(`${process.env.DOCS}/ai-sdk-reference.md`, 'utf8');
   const examples = [...manual.matchAll(/```ts\n(.*?)```/gs)];
-  assert.equal(examples.length, 4);
+  assert.equal(examples.length, 3);
   const routes = await Promise.all(examples.map(async ([, code], n) => {
     const { outputText } = ts.transpileModule(code, { compilerOptions: { module: 'esnext', target: 'es2022' } });
     await writeFile(new URL(`route-${n}.mjs`, import.meta.url), outputText.replace('next/server', NEXT));
@@ -33,16 +33,8 @@ test('the routes of the manual', async () => {
   await page.sendMessage({ text: 'And now?' });
   assert.equal(prompts.at(-1).length, 5);
 
-  const own = new Page('route-own', routes[3].POST);
+  const own = new Page('route-own', routes[2].POST);
   for (const text of ['One.', 'Two.', 'Three.']) await own.sendMessage({ text });
   assert.equal(own.text.length, 6);
   assert.deepEqual(await stored('route-own'), own.text);
-
-  const { listChats, deleteChat, deleteAccount } = routes[2];
-  await assert.rejects(deleteChat('u8', 'route'), { code: 'context_not_found' });
-  await deleteChat('u7', 'route');
-  const listed = [];
-  for await (const id of listChats('u7')) listed.push(id);
-  assert.deepEqual(listed, ['route-own']);
-  assert.equal((await deleteAccount('u7')).count, 2);
 });

@@ -1,4 +1,4 @@
-// The sidebar of docs/conversations.md shows a conversation once, however often the gateway forks it.
+// The sidebar of examples/sidebar.js shows a conversation once, however often the gateway forks it.
 import assert from 'node:assert/strict';
 import { EventEmitter, on, once } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -7,8 +7,8 @@ import { test } from 'node:test';
 import { createClient } from '@fastpaca/fastpaca';
 import { server } from '../server.js';
 
-const page = await readFile(`${process.env.DOCS}/conversations.md`, 'utf8');
-const { followSidebar } = await import('data:text/javascript,' + encodeURIComponent(/```js\n(.*?)```/s.exec(page)[1]));
+const code = await readFile(process.env.EXAMPLE, 'utf8');
+const { followSidebar } = await import('data:text/javascript,' + encodeURIComponent(code));
 
 const provider = createServer((request, response) => {
   const reply = { type: 'message', id: `msg_${crypto.randomUUID()}`, role: 'assistant', content: [{ type: 'output_text', text: 'Noted.' }] };

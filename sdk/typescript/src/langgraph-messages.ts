@@ -1,5 +1,5 @@
 /**
- * Converts LangChain messages to and from their stored form (docs/langgraph.md). The JSON of that
+ * Converts LangChain messages to and from their stored form (docs/langgraph-reference.md). The JSON of that
  * form is the message's key: equal messages have equal keys, and a key restores its message.
  */
 import { AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage } from '@langchain/core/messages';

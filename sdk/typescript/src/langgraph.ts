@@ -5,7 +5,7 @@
  *     const agent = createAgent({ model, tools, ...saver.agentOptions() });
  *
  * A thread is a context whose live view holds the messages of the newest checkpoint. Checkpoints
- * are records in its log that refer to them. docs/langgraph.md describes the format.
+ * are records in its log that refer to them. docs/langgraph-reference.md describes the format.
  */
 import type { BaseMessage } from '@langchain/core/messages';
 import type { RunnableConfig } from '@langchain/core/runnables';

@@ -4,7 +4,7 @@
 
     graph = builder.compile(checkpointer=FastpacaSaver())
 
-docs/langgraph.md in the repository describes the stored format. In reading order:
+docs/langgraph-reference.md in the repository describes the stored format. In reading order:
 
     _saver       LangGraph's interface, and the window hook
     _checkpoint  writes one checkpoint

@@ -1,0 +1,35 @@
+// A live list of one user's conversations, with one row for each group of the gateway's forks and
+// linked contexts. See docs/conversations.md.
+
+const groupOf = c => /^(.+~fork-\d+)-[0-9a-f]{12}$/.exec(c.id)?.[1] ?? `${c.id}~fork-${Date.parse(c.created_at)}`
+const isSide = c => c.metadata.gateway_linked === true
+
+async function writtenAt(client, c) { // a rename changes updated_at of the whole group
+  c.end ??= await client.conversation(c.id).page({ view: 'live', fromSeq: -1 }).catch(() => null)
+  return c.end?.messages[0]?.inserted_at ?? c.created_at
+}
+
+async function isBetter(client, c, row) {
+  if (isSide(c) !== isSide(row)) return isSide(row)
+  return (await writtenAt(client, c)) > (await writtenAt(client, row))
+}
+
+export async function followSidebar(client, owner, render, signal) {
+  const known = new Map()
+  let listed = false
+  for await (const event of client.events({ owner, signal })) {
+    if (event.type === 'reset') known.clear()
+    else if (event.context?.status === 'active') known.set(event.context.id, event.context)
+    else known.delete(event.context?.id ?? event.id)
+    if (event.type === 'synced' && !listed) { // subscribed, so no change is missed
+      for await (const c of client.contexts({ owner, status: 'active', fold: true, signal })) known.set(c.id, c)
+      listed = true
+    }
+    const rows = new Map()
+    for (const c of known.values()) {
+      const row = rows.get(groupOf(c))
+      if (!row || (await isBetter(client, c, row))) rows.set(groupOf(c), c)
+    }
+    if (listed) render([...rows.values()].sort((a, b) => b.updated_at.localeCompare(a.updated_at)))
+  }
+}

@@ -1,0 +1,98 @@
+package jepsen
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// useNode prepares a page whose commands install packages with npm and call the page's store.
+func (p *page) useNode() {
+	p.t.Helper()
+	haveProgram(p.t, "npm", "npm")
+	p.exports = append(p.exports,
+		"export npm_config_prefer_offline=true npm_config_audit=false npm_config_update_notifier=false",
+		"export FASTPACA_ADDR=http://localhost:4000")
+}
+
+// TestTypeScriptTutorial runs that tutorial as printed, and checks the types of its program.
+func TestTypeScriptTutorial(t *testing.T) {
+	haveProgram(t, "jq", "jq")
+	p := openPage(t, "docs/tutorial-typescript.md")
+	p.useNode()
+	calls := p.enforceModelRules()
+	p.run(nil)
+	require.Greater(t, calls.Load(), int64(2*32), "two calls for each question, and the summarizer's")
+	require.Equal(t, 2, p.outputs)
+	p.shell("npx tsc")
+}
+
+// TestAISDKGuide runs the guide's application with its two keys. e2e/browser tests its page.
+func TestAISDKGuide(t *testing.T) {
+	p := openPage(t, "docs/ai-sdk.md")
+	p.useNode()
+	p.env = append(p.env, "PORT="+strings.TrimPrefix(p.at("3000"), "127.0.0.1:"))
+	p.run(nil)
+	require.Equal(t, 2, p.outputs)
+
+	status := func(request string) string { return p.shell("curl -s -o /dev/null -w '%{http_code}' " + request) }
+	const question = ` --json '{"id":"c3","message":{"id":"q1","role":"user","parts":[{"type":"text","text":"Order A-19"}]}}'`
+	require.Equal(t, "200", status("-b user=ann localhost:3000/api/chat/c2"+question))
+	for _, request := range []string{"c2" + question, "c2", "c2/stream", "c2/stream -X DELETE", "c2 -X DELETE"} {
+		require.Equal(t, "404", status("-b user=bob localhost:3000/api/chat/"+request), request)
+	}
+	require.JSONEq(t, `{"erased":0}`, p.shell("curl -s -b user=bob -X DELETE localhost:3000/api/account"))
+
+	// The store requires the keys, and the application's own key cannot erase.
+	const key = `-H "Authorization: Bearer $FASTPACA_API_KEY" `
+	require.Equal(t, "401", status("localhost:4000/v1/contexts/shop:c2"))
+	require.Equal(t, "200", status(key+"localhost:4000/v1/contexts/shop:c2"))
+	require.Equal(t, "403", status(key+"-X POST localhost:4000/v1/contexts/shop:c2/purge"))
+}
+
+// TestWindowGuidePromises checks what docs/window.md promises, on a server without any setting.
+func TestWindowGuidePromises(t *testing.T) {
+	p := openPage(t, "docs/window.md")
+	p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")
+	put := func(id, settings string) {
+		p.shell("curl -sf -X PUT localhost:4000/v1/contexts/" + id + " --json '" + settings + "'")
+	}
+	fill := func(id string, count, tokens int) {
+		var messages []string
+		for i := range count {
+			role := []string{"user", "assistant"}[i%2]
+			messages = append(messages, fmt.Sprintf(`{"role":%q,"content":"Hi","token_count":%d}`, role, tokens))
+		}
+		p.shell("curl -sf 'localhost:4000/v1/contexts/" + id + `/messages?create=true' --json '{"messages":[` + strings.Join(messages, ",") + "]}'")
+	}
+	kept := func(id string) int {
+		var window struct{ Messages []json.RawMessage }
+		require.NoError(t, json.Unmarshal([]byte(p.shell("curl -sf localhost:4000/v1/contexts/"+id+"/context")), &window))
+		return len(window.Messages)
+	}
+
+	// The defaults keep only 200 messages once the window exceeds 70% of 8,000 tokens.
+	fill("below", 301, 18)
+	require.Equal(t, 301, kept("below"))
+	fill("above", 301, 20)
+	require.Equal(t, 200, kept("above"))
+
+	// The guide's first command keeps everything up to the budget, and then drops to about 70%.
+	p.run(func(b pageBlock) bool {
+		return strings.HasPrefix(b.text, "curl -X PUT localhost:4000/v1/contexts/chat-1 ")
+	})
+	fill("chat-1", 400, 250)
+	require.Equal(t, 400, kept("chat-1"))
+	fill("chat-1", 1, 250)
+	require.InDelta(t, 70_000, 250*kept("chat-1"), 1000)
+
+	// A larger budget brings the older messages back, also if they then fill over 70% of it.
+	put("raised", `{"policy":"budget"}`)
+	fill("raised", 301, 274)
+	require.Less(t, kept("raised"), 30)
+	put("raised", `{"token_budget":100000,"policy":"budget"}`)
+	require.Equal(t, 301, kept("raised"))
+}
