@@ -57,7 +57,7 @@ func runPage(t *testing.T, dir, file string, server *script.Server, home string)
 	if file == "tests/chat.js" {
 		cmd.Env = append(cmd.Env, "PYTHON="+script.Python(t))
 	}
-	if file == "tests/console-bill.js" {
+	if file == "tests/console-bill.js" || file == "tests/console-demo.js" {
 		docs, err := filepath.Abs("../../docs")
 		require.NoError(t, err)
 		cmd.Env = append(cmd.Env, "PROGRAM="+server.Binary(), "DOCS="+docs)
