@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -83,16 +84,26 @@ func (m *merged) addFields(delta jsonscan.Node, except ...string) error {
 		if slices.Contains(except, string(f.Name())) {
 			continue
 		}
-		p := m.byKey[string(f.Name())]
-		if p == nil {
-			name := string(f.Name())
-			p = m.addPart(name, &merged{name: name})
-		}
-		if p.add(f) != nil || len(m.parts) > maxMergedParts {
+		if m.field(f.Name()).add(f) != nil || len(m.parts) > maxMergedParts {
 			return errLargeReply
 		}
 	}
 	return nil
+}
+
+// field returns the field of an object with this name, and adds it if it is new.
+func (m *merged) field(name []byte) *merged {
+	p := m.byKey[string(name)]
+	if p == nil {
+		key := string(name)
+		p = m.addPart(key, &merged{name: key})
+	}
+	return p
+}
+
+// replace discards the value so far, even for an empty one.
+func (m *merged) replace(node jsonscan.Node) {
+	*m = merged{name: m.name, value: bytes.Clone(node.JSON())}
 }
 
 // elementFor returns the element of an array that a delta continues, or a new one. Some servers
@@ -139,6 +150,9 @@ func (m *merged) encode() []byte {
 		}
 		return o.Encode()
 	case '[':
+		if m.name == "tool_calls" {
+			m.orderByIndex()
+		}
 		var list [][]byte
 		for _, p := range m.parts {
 			if m.name == "tool_calls" {
@@ -149,6 +163,18 @@ func (m *merged) encode() []byte {
 		return jsonscan.AppendList(nil, list)
 	}
 	return m.value
+}
+
+// orderByIndex sorts the elements of an array, as the SDKs do with tool calls that begin out of
+// order. If an index is missing or repeated, the indexes say nothing about the order.
+func (m *merged) orderByIndex() {
+	if len(m.byKey) != len(m.parts) || m.byKey[""] != nil {
+		return
+	}
+	slices.SortStableFunc(m.parts, func(a, b *merged) int {
+		first, second := a.scalar("index"), b.scalar("index")
+		return cmp.Or(cmp.Compare(len(first), len(second)), bytes.Compare(first, second))
+	})
 }
 
 func encodeNumber(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }

@@ -82,6 +82,17 @@ var streamCases = []struct {
 		`{"type":"content_block_stop","index":0,"incomplete":true}`, `{"type":"content_block_start","index":0,"content_block":{"type":"fallback"}}`,
 		`{"type":"content_block_start","index":1,"content_block":{"type":"text"}}`, `{"type":"content_block_delta","index":1,"delta":{"text":"a"}}`,
 		`{"type":"message_stop"}`), `{"role":"assistant","content":[{"type":"fallback"},{"type":"text","text":"a"}]}`},
+	// A known delta adds only its own fields, also to a block of an unknown type. An unknown delta adds all.
+	{1, events(`{"type":"message_start"}`, `{"type":"content_block_start","index":0,"content_block":{"type":"thinking","thinking":""}}`,
+		`{"type":"content_block_delta","index":0,"delta":{"type":"thinking_delta","thinking":"hm","estimated_tokens":50}}`,
+		`{"type":"content_block_delta","index":0,"delta":{"type":"mood_delta","mood":"calm"}}`,
+		`{"type":"content_block_start","index":1,"content_block":{"type":"note","text":"a"}}`,
+		`{"type":"content_block_delta","index":1,"delta":{"type":"text_delta","text":"b","padding":"xx"}}`, `{"type":"message_stop"}`),
+		`{"role":"assistant","content":[{"type":"thinking","thinking":"hm","mood":"calm"},{"type":"note","text":"ab"}]}`},
+	// A block that is announced and then streamed is stored once.
+	{1, events(`{"type":"message_start","message":{"content":[{"type":"text","text":""}]}}`,
+		`{"type":"content_block_start","index":0,"content_block":{"type":"text","text":"a"}}`, `{"type":"message_stop"}`),
+		`{"role":"assistant","content":[{"type":"text","text":"a"}]}`},
 }
 
 func TestStreamsBecomeMessages(t *testing.T) {
