@@ -53,7 +53,7 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 		if err != errRejected {
 			return err
 		}
-		if t == nil || isVerdict(x.failure) {
+		if t == nil || isVerdict(x.failure) || r.resumesReply() {
 			return x.providerFailed()
 		}
 		t.failedStatus = failureStatus(x.status, x.failure)
@@ -105,18 +105,27 @@ func (x *exchange) call(body [][]byte) (err error) {
 	defer response.Body.Close()
 	x.status, x.header = response.StatusCode, response.Header
 	succeeded, mediaType := response.StatusCode/100 == 2, response.Header.Get("Content-Type")
+	hasEvents := succeeded && strings.HasPrefix(mediaType, "text/event-stream")
+	if hasEvents {
+		stopKeepAlive := x.startKeepAlive()
+		defer stopKeepAlive()
+	}
 	// Speech and events are passed on as they are generated.
 	if succeeded && r.list == opaque && response.ContentLength < 0 && !strings.Contains(mediaType, "json") {
 		x.beginResponse()
+		if hasEvents {
+			x.w.Header().Set(headerBuffering, "no")
+		}
 		x.w.WriteHeader(x.status)
-		_, err = io.Copy(flushing{x.w}, response.Body)
+		_, _ = x.keepAlive.write(x.w, nil, true) // a filler may precede the first event
+		_, err = io.Copy(&opaqueWriter{x: x}, response.Body)
 		if err != nil {
 			return x.upstreamFailed(err)
 		}
 		x.replied = true
 		return nil
 	}
-	if succeeded && strings.HasPrefix(mediaType, "text/event-stream") {
+	if hasEvents {
 		return x.stream(response.Body)
 	}
 	x.held, err = upstream.ReadBody(response)

@@ -21,6 +21,8 @@
 //	text_meter.go measuring only the new text
 //	unpurged.go   compactions and counts of tokens
 //	full.go       turns in a full store
+//	keepalive.go  fillers for a silent stream
+//	anthropic_deltas.go  what each delta of Messages adds to its block
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway

@@ -36,6 +36,8 @@ type Settings struct {
 	// HasBudget, HasPolicy and HasEstimator say that the operator has chosen that default for new
 	// contexts. Otherwise the gateway chooses.
 	HasBudget, HasPolicy, HasEstimator bool
+	// NoKeepAlive leaves a stream silent for as long as the provider is.
+	NoKeepAlive bool
 }
 
 // Source is a header, or a field of the body, in which a client sends its own id of a conversation.

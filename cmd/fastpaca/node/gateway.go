@@ -27,6 +27,9 @@ func gatewaySettings() []setting {
 				s.gateway.ContextFrom, err = gateway.ParseSources(v)
 				return err
 			}},
+		{"FASTPACA_GATEWAY_KEEPALIVE", "gateway-keepalive", "true",
+			"true: send empty lines after 25 s of silence in a streamed reply, so that proxies keep it open",
+			boolSetting(func(s *settings, b bool) { s.gateway.NoKeepAlive = !b })},
 	}
 }
 
