@@ -23,11 +23,15 @@ import (
 
 var headerIfNoneMatch = []byte("If-None-Match")
 
-// createsOnly says whether the request is a PUT that must not change a context. Some HTTP clients
-// put the star in quotes, as they do with ETags.
+// createsOnly says whether the request is a PUT that must not change a context.
 func createsOnly(ctx *fasthttp.RequestCtx, w *work) bool {
-	return w.route == routeContext && ctx.IsPut() &&
-		string(bytes.Trim(ctx.Request.Header.PeekBytes(headerIfNoneMatch), " \t\"")) == "*"
+	return w.route == routeContext && ctx.IsPut() && expectsNone(ctx)
+}
+
+// expectsNone reports whether the request has If-None-Match: *. Some HTTP clients put the star in
+// quotes, as they do with ETags.
+func expectsNone(ctx *fasthttp.RequestCtx) bool {
+	return string(bytes.Trim(ctx.Request.Header.PeekBytes(headerIfNoneMatch), " \t\"")) == "*"
 }
 
 // toCreate turns the request into one of the route for it.

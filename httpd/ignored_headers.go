@@ -17,25 +17,34 @@ const (
 )
 
 // nameHeaders reports the X-Fastpaca-* headers that no route reads. One that another route reads is
-// no mistake, because an SDK sends its default headers with every call.
+// no mistake, because an SDK sends its default headers with every call. It also reports
+// preconditions that nothing checks.
 func (s *Server) nameHeaders(ctx *fasthttp.RequestCtx, w *work) {
 	if w.forwarded || w.local {
 		return
 	}
 	var ignored [][]byte
 	for line := range bytes.Lines(ctx.Request.Header.RawHeaders()) {
-		if !isOwnHeader(line) {
-			continue
-		}
 		name, _, _ := bytes.Cut(line, []byte(":"))
-		if len(ignored) <= ignoredNames && !s.readsHeader(name) {
+		isUnknown := isOwnHeader(name) && !s.readsHeader(name)
+		if len(ignored) <= ignoredNames && (isUnknown || isUncheckedPrecondition(ctx, w, name)) {
 			ignored = append(ignored, name)
 		}
 	}
 	setIgnored(ctx, ignored)
 }
 
-// isOwnHeader reports whether a header's name, or its line, begins with ownHeaderPrefix.
+// isUncheckedPrecondition reports whether a header is a precondition of RFC 9110 without effect on
+// this request. The API has no ETags, so only "If-None-Match: *" on the creation of a context holds.
+func isUncheckedPrecondition(ctx *fasthttp.RequestCtx, w *work, name []byte) bool {
+	if len(name) == len(headerIfNoneMatch) && equalLower(name, "if-none-match") {
+		holds := createsOnly(ctx, w) || w.route == routeCreate && expectsNone(ctx)
+		return !holds
+	}
+	return len(name) == len("if-match") && equalLower(name, "if-match")
+}
+
+// isOwnHeader reports whether a header's name begins with ownHeaderPrefix.
 func isOwnHeader(name []byte) bool {
 	return len(name) >= len(ownHeaderPrefix) && equalLower(name[:len(ownHeaderPrefix)], ownHeaderPrefix)
 }

@@ -143,6 +143,8 @@ var quickHeaders = [...]struct {
 	{"content-encoding", quickRefused},
 	{"expect", quickRefused},
 	{"idempotency-key", quickKey},
+	{"if-match", quickRefused},
+	{"if-none-match", quickRefused},
 	{"origin", quickRefused},
 	{"sec-fetch-site", quickRefused},
 	{"te", quickRefused},
