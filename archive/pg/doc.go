@@ -1,4 +1,4 @@
-// Package pg is the archive's adapter for Postgres 12 and later.
+// Package pg is the archive's adapter for Postgres 15 and later.
 //
 // One table holds one row for each message (migrations/0001_messages.sql). role, parts, metadata, token_count and
 // inserted_at are for the people who query it. What the server reads back is the column message, the bytes exactly as
