@@ -216,6 +216,7 @@ func serveClients(
 		"data_dir", cfg.dataDir, "version", cfg.build.Version, "gomaxprocs", runtime.GOMAXPROCS(0))
 	greeted := greet(ctx, cfg, ln.Addr(), node, log)
 	warnOpen(cfg, ln.Addr(), say)
+	warnOfMissingSeed(cfg, say)
 	watchKeys(ctx, cfg, certs, srv.Tokens(), say)
 
 	select {
@@ -334,7 +335,7 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 		MayRejoin: cfg.expectsPeers, Guessed: cfg.guessed, Zone: cfg.zone, Dial: cfg.build.Dial,
 		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
 		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
-		Warnings: certs.warnings,
+		Warnings: func() []string { return append(certs.warnings(), cfg.seedWarnings()...) },
 		Standby:  cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,
 	}
 }

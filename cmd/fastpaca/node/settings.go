@@ -73,6 +73,8 @@ type settings struct {
 	walHardBytes   int64
 	snapshotBytes  int64
 
+	clusterSizeSet bool // by the operator
+
 	seeds         []string // host:port
 	blankSeeds    bool     // a list was given that is white space only
 	clusterSize   int
@@ -360,6 +362,7 @@ func load(flags map[string]string, env func(string) (string, bool)) (s settings,
 	s.gateway.HasBudget = source["FASTPACA_DEFAULT_TOKEN_BUDGET"] != "defaults"
 	s.gateway.HasPolicy = source["FASTPACA_DEFAULT_POLICY"] != "defaults"
 	s.gateway.HasEstimator = source["FASTPACA_TOKEN_ESTIMATOR"] != "defaults"
+	s.clusterSizeSet = source["FASTPACA_CLUSTER_SIZE"] != "defaults"
 	s.inflightSet = source["FASTPACA_INFLIGHT_BYTES"] != "defaults"
 	s.walSoftSet = source["FASTPACA_WAL_SOFT_LIMIT_BYTES"] != "defaults"
 	s.expectsPeers = s.clusterSecret != ""
