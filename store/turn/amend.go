@@ -9,14 +9,18 @@ import (
 
 // A turn may amend the stored history before its model is called, so that the window follows the
 // client's history. That is the only write of Begin, and a repeated Begin finds nothing left to write.
-// prompts.go finds the outdated system messages.
+// prompts.go finds the outdated system messages, and changes.go what a user has deleted or edited.
 
 // AnyIncarnation is the Request.Amends of a caller that may write to the context whoever owns it.
 const AnyIncarnation = "*"
 
 // amendment is one command that changes the live view.
 type amendment struct {
-	hidden []uint64 // places
+	hidden       []uint64 // places
+	edited       []change
+	replacements [][]byte // for edited
+	// hasDialogue says that it changes more than system messages.
+	hasDialogue bool
 }
 
 // amend stores the changes of a resent history, and updates match.
@@ -27,19 +31,29 @@ func (t *start) amend(match *Result) error {
 	}
 	log := t.log()
 	var a amendment
+	followed := t.followHistory(log, match, &a)
 	t.hidePrompts(log, match, &a)
+	t.keepNotes(log)
+	// Only a side request or another tab has omitted this prompt. No command puts it back in its place.
+	promptReturns := slices.ContainsFunc(match.UnstoredPrompts, log.wasHidden)
 	if log.err != nil {
 		return log.err
 	}
-	if len(a.hidden) == 0 {
-		return nil
-	}
 	stored, err := t.commitAmendment(log, &a)
-	if stored {
-		edits := t.op.View.Ext.Edits
-		t.outdated = slices.DeleteFunc(t.outdated, edits.Left)
+	if err != nil {
+		return err
 	}
-	return err
+	if stored {
+		t.outdated = slices.DeleteFunc(t.outdated, t.op.View.Ext.Edits.Left)
+	}
+	switch {
+	case promptReturns, a.hasDialogue && !stored:
+		match.Differs = true
+	case followed:
+		// The window may have more than the request, such as the back end's notes.
+		match.Differs, match.Omits = false, true
+	}
+	return nil
 }
 
 // hidePrompts adds the late prompts of earlier turns that the request omits to a, and to t.outdated.
@@ -59,9 +73,22 @@ func (t *start) hidePrompts(log *storedLog, match *Result, a *amendment) {
 			a.hidden = append(a.hidden, place)
 		}
 	}
-	// Only a side request or another tab has omitted this one. No command puts it back in its place.
-	if slices.ContainsFunc(match.UnstoredPrompts, log.wasHidden) {
-		match.Differs = true
+}
+
+// keepNotes moves the cut of an edit past the system messages that the back end has stored right before
+// the old question, unless the request has them too.
+func (t *start) keepNotes(log *storedLog) {
+	for t.out.Cut > 0 {
+		place := t.op.View.Ext.Edits.Up(t.out.Cut)
+		if place >= t.out.Anchor {
+			return
+		}
+		note := log.Shown(place)
+		isCopy := func(p Print) bool { return textOf(p) == textOf(note) }
+		if !note.IsPrompt() || log.writerOf(place) == gatewayWriter || slices.ContainsFunc(t.inputPrints()[t.out.First:], isCopy) {
+			return
+		}
+		t.out.Cut = place + 1
 	}
 }
 
@@ -80,17 +107,25 @@ func summaryReach(v *state.View) (summarized, claimed uint64) {
 // disk or beside another edit: the next one finds the same changes.
 func (t *start) commitAmendment(log *storedLog, a *amendment) (stored bool, err error) {
 	mayWrite := t.Amends == AnyIncarnation || t.Amends == t.out.Incarnation
-	if t.ReadOnly || !mayWrite {
+	if t.ReadOnly || !mayWrite || len(a.hidden)+len(a.edited) == 0 {
 		return false, nil
 	}
 	compared := t.op.View
-	var removed []uint64
+	var removed, replaced []uint64
 	var prints []Print
 	for _, place := range a.hidden {
 		removed = append(removed, compared.Ext.Edits.Shown(place))
 		prints = append(prints, log.Shown(place))
 	}
-	err = t.op.Amend(removed, nil)
+	for _, c := range a.edited {
+		replaced = append(replaced, compared.Ext.Edits.Shown(c.place))
+	}
+	if len(replaced) > 0 {
+		err = t.op.Parser.ParseAppend(appendBodyOf(a.replacements))
+	}
+	if err == nil {
+		err = t.op.Amend(removed, replaced)
+	}
 	if err == store.ErrNotLeader {
 		return false, err
 	}
@@ -100,6 +135,9 @@ func (t *start) commitAmendment(log *storedLog, a *amendment) (stored bool, err 
 	}
 	for _, print := range prints {
 		t.leader.hidden.Put(log.hiddenKey(print), true)
+	}
+	if a.hasDialogue && len(removed) > 0 {
+		t.leader.hidden.Put(log.identity, true)
 	}
 	return true, t.readAmended()
 }
@@ -120,6 +158,9 @@ func (t *start) readAmended() error {
 // wasHidden reports whether the leader remembers that a turn has hidden a message with this text. Unlike
 // one that was deleted through the API, the model must read it if the client sends it again.
 func (l *storedLog) wasHidden(print Print) bool { return l.leader.hidden.Get(l.hiddenKey(print)) }
+
+// hasHidden reports whether wasHidden may be true for a question or a reply.
+func (l *storedLog) hasHidden() bool { return l.leader.hidden.Get(l.identity) }
 
 func (l *storedLog) hiddenKey(print Print) uint64 {
 	return Key([3]uint64{l.identity, print.hash, print.arguments})

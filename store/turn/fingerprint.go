@@ -52,6 +52,7 @@ type Print struct {
 	erased    bool // it is the placeholder of a purged message
 	declined  bool // see MarkDeclined
 	filtered  bool // it ends a reply that the provider's filter has stopped
+	edited    bool // a turn has stored it in the place of another; see edited.go
 	guessed   bool // it is a Version that may belong to another message, and counts only after a purge
 }
 
@@ -100,6 +101,7 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 		return Print{empty: true, sealed: print.sealed, declined: print.declined}
 	}
 	print.hash = (hash+hashText(text))<<2 | 2
+	print.edited = isEdited(json)
 	if print.reply {
 		print.hash |= 1
 		print.recorded = bytes.Contains(json, []byte(`"`+record.Key+`":`))

@@ -29,12 +29,14 @@ type Leader struct {
 	counts tokenCounts
 	memory Memory[Print] // the fingerprints that must outlast the purge of their messages
 
-	sideTurns Memory[sideTurn] // the newest of each linked context
-	responses Memory[string]   // see NoteResponse
-	retold    Memory[bool]     // see hasRetold
-	writers   Memory[writer]   // see writerOf
-	hidden    Memory[bool]     // see wasHidden
-	forkedMs  Memory[int64]    // see IsReplying
+	sideTurns  Memory[sideTurn] // the newest of each linked context
+	responses  Memory[string]   // see NoteResponse
+	retold     Memory[bool]     // see hasRetold
+	writers    Memory[writer]   // see writerOf
+	hidden     Memory[bool]     // see wasHidden
+	churns     Memory[churn]
+	likenesses Memory[likeness] // see follower.remembering
+	forkedMs   Memory[int64]    // see IsReplying
 	// roomsAtEnd has the room of the running turns that may make a summary due, by context.
 	roomsAtEnd Memory[uint64]
 }

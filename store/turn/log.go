@@ -56,6 +56,10 @@ func (l *storedLog) Former(place uint64) (print Print, purged bool) {
 		memory := &l.leader.memory
 		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.op.ID, place)), l.Resent(place)), true
 	}
+	// The user may undo an edit of their own.
+	if shown := l.op.View.Ext.Edits.Shown(place); shown > 0 && l.print(shown).edited {
+		return Print{}, false
+	}
 	if l.Declined(place) != (Print{}) { // the client may send it again
 		return Print{}, false
 	}

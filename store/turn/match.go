@@ -79,6 +79,8 @@ type Result struct {
 	Unknown int
 	// Differs says that the client has changed, added or removed a message before First.
 	Differs bool
+	// LacksReply says that it has left out a reply after its first message, perhaps only a tool step's text.
+	LacksReply bool
 	// OmittedPrompts are the places of the late system messages that it has removed, and UnstoredPrompts
 	// the resent ones without a live copy. Neither count for Differs; see prompts.go.
 	OmittedPrompts  []uint64

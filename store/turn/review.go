@@ -199,6 +199,7 @@ func (m *matcher) judge(g gap) {
 	if g.sentFrom > 1 && lacksDialogue {
 		m.Differs = true
 	}
+	m.LacksReply = m.LacksReply || g.sentFrom > 1 && replies > 0
 	m.Omits = m.Omits || steps > 0
 }
 

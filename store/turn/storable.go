@@ -107,14 +107,7 @@ func readableContent(m jsonscan.Fields) []byte {
 	if content == nil || content[0] != '[' {
 		return asText(content)
 	}
-	textType := "text"
-	switch {
-	case m.Text("type") != "message":
-	case m.Text("role") == "assistant":
-		textType = "output_text"
-	default:
-		textType = "input_text"
-	}
+	textType := textTypeOf(m)
 	var parts [][]byte
 	for _, part := range jsonscan.List(content) {
 		switch {
@@ -129,6 +122,17 @@ func readableContent(m jsonscan.Fields) []byte {
 		return quote("")
 	}
 	return jsonscan.AppendList(nil, parts)
+}
+
+// textTypeOf returns the type of the text parts of a message.
+func textTypeOf(m jsonscan.Fields) string {
+	switch {
+	case m.Text("type") != "message":
+		return "text"
+	case m.Text("role") == "assistant":
+		return "output_text"
+	}
+	return "input_text"
 }
 
 // asText returns a JSON string as it is, and any other value, or none, as a string.

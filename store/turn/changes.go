@@ -1,0 +1,421 @@
+package turn
+
+import "slices"
+
+// The client of FullHistory sends all that its user sees, so the stored conversation follows it:
+//
+//	stored               sent                  changes
+//	q1 a1 q2 a2 q3 a3    q1 a1 q3 a3 q4        hide q2 a2, and the tool steps between them
+//	                     q1 a1 q2 q3 a3 q4     hide a2
+//	                     q1 a1 q2' a2 q3 a3 q4 edit q2
+//	                     q2 a2 q3 a3 q4        none: a request may begin anywhere
+//	                     q1 sum q3 a3 q4       none: a compaction, which the model reads
+//
+// Equal messages pair up, and each interval between two pairs is judged by itself. The back end's messages
+// stay, and so does what it has edited, deleted or purged.
+
+// changes turn the stored history into the client's.
+type changes struct {
+	hidden []uint64 // places
+	edits  []change
+	// incomplete says that the histories differ in a way that is not stored.
+	incomplete bool
+	// omitsNotes says that the request lacks a message that the back end has added.
+	omitsNotes bool
+	// lacksFiles says that the client has dropped files, which is no change.
+	lacksFiles bool
+	// returns says that the request has a message that an earlier turn has hidden.
+	returns bool
+}
+
+// change puts the sent message with an index in a place.
+type change struct {
+	place uint64
+	index int
+	// steps are the places of the tool steps before a reply, whose texts a chat UI may have joined with it.
+	steps []uint64
+}
+
+// inspector answers what fingerprints cannot.
+type inspector interface {
+	writerOf(place uint64) writer
+	wasHidden(Print) bool
+	compare(place uint64, index int) likeness
+	hasOnlyFiles(place uint64) bool
+}
+
+// interval is what lies between two pairs. Its lists are oldest first.
+type interval struct {
+	sent []entry
+	// stored has the live messages that the request lacks, without system messages.
+	stored []entry
+	// older and newer are the pairs. older is zero at the start of the request. newer has only a
+	// place at its end.
+	older, newer resentMessage
+}
+
+// resentMessage is a stored message and its copy.
+type resentMessage struct{ stored, sent entry }
+
+type differ struct {
+	*matcher
+	inspector
+	changes
+	purged       map[int]bool    // Result.Purged
+	formerEdited map[uint64]bool // see isFormerEdit
+}
+
+// findChanges compares the history of a request with the stored one, after Match. With ignoresEnd, the
+// stored messages after the last resent one do not count.
+func findChanges(request []Print, log Log, match *Result, ignoresEnd bool, in inspector) changes {
+	m := &matcher{log: log, request: request, sent: sentEntries(request), stored: storedEntries(log)}
+	m.recognize()
+	d := &differ{matcher: m, inspector: in, purged: map[int]bool{}}
+	for _, index := range match.Purged {
+		d.purged[index] = true
+	}
+	end := log.Last() + 1
+	if match.Cut > 0 {
+		end = match.Cut
+	}
+	sent := oldestFirst(&m.sent, func(e entry) bool { return int(e.at) <= match.First && !d.purged[int(e.at)-1] })
+	stored := oldestFirst(&m.stored, func(e entry) bool { return e.at < end })
+
+	var older resentMessage
+	next := 0 // the first sent message after older
+	for _, p := range pairUp(hashesOf(sent), d.formsOf(stored)) {
+		newer := resentMessage{stored: stored[p.slot], sent: sent[p.sent]}
+		d.judgeInterval(interval{sent: sent[next:p.sent], older: older, newer: newer})
+		// The client has repaired the arguments of a call.
+		d.incomplete = d.incomplete || newer.sent.step && newer.sent.arguments != newer.stored.arguments
+		older = newer
+		next = p.sent + 1
+	}
+	if ignoresEnd && next == len(sent) {
+		return d.changes
+	}
+	last := resentMessage{stored: entry{at: end}, sent: entry{at: uint64(match.First) + 1}}
+	d.judgeInterval(interval{sent: sent[next:], older: older, newer: last})
+	return d.changes
+}
+
+func oldestFirst(l *entries, keep func(entry) bool) (kept []entry) {
+	count := l.count()
+	for _, e := range slices.Backward(l.list[:count]) {
+		if keep(e) {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+func hashesOf(list []entry) []uint64 {
+	hashes := make([]uint64, len(list))
+	for i, e := range list {
+		hashes[i] = e.hash
+	}
+	return hashes
+}
+
+// formsOf returns the argument of pairUp. After an edit through the API, the client has the earlier text.
+func (d *differ) formsOf(stored []entry) [][3]uint64 {
+	forms := make([][3]uint64, len(stored))
+	for i, e := range stored {
+		former, _ := d.log.Former(e.at)
+		forms[i] = [3]uint64{e.hash, former.hash}
+	}
+	return forms
+}
+
+// judgeInterval adds the changes of s, whose field stored it fills.
+func (d *differ) judgeInterval(s interval) {
+	from := max(s.older.stored.at+1, s.newer.stored.at-min(s.newer.stored.at, MaxCompared))
+	to := s.newer.stored.at - 1
+	positions := d.request[s.older.sent.at : s.newer.sent.at-1]
+	opensRequest := s.older.sent.at == 0
+	if len(positions) == 0 && (opensRequest || from > to) {
+		return
+	}
+	gone := d.readInterval(&s, from, to)
+	d.incomplete = d.incomplete || d.hasNewPrompt(s, gone)
+	s.sent = d.withoutOldTexts(&s, gone)
+	s.sent = withoutStepTexts(&s)
+
+	// A changed copy of a purged message must not be stored, and may hold the text of a live one.
+	mayHavePurgedText := len(s.sent) > 0 && d.log.CountPurged(from, to) > 0 || d.hasChangedCopy(s)
+	hasStep := slices.ContainsFunc(s.sent, func(e entry) bool { return e.step })
+	if mayHavePurgedText || hasStep {
+		d.incomplete = d.incomplete || len(s.sent) > 0 || len(s.dialogue()) > 0
+		return
+	}
+	edits, rest := d.findEdits(s)
+	switch {
+	case len(rest.sent) == 0:
+		d.edits = append(d.edits, edits...)
+		if !opensRequest {
+			d.hideOmitted(rest)
+		}
+	case len(rest.dialogue()) > 0:
+		// A compaction may keep older questions without their replies.
+		d.changes = changes{incomplete: true, returns: d.returns}
+	default:
+		d.incomplete = true
+	}
+}
+
+// readInterval fills s.stored from a range of places. It returns the fingerprints of the other messages
+// that are or were there: system messages, and those that have left the live view.
+func (d *differ) readInterval(s *interval, from, to uint64) (others map[[2]uint64]bool) {
+	others = map[[2]uint64]bool{}
+	for place := from; place <= to; place++ {
+		former, _ := d.log.Former(place)
+		if former.IsPrompt() || d.log.Down(place) != place {
+			others[textOf(former)] = true
+		}
+		if d.log.Down(place) != place {
+			continue
+		}
+		shown := d.log.Shown(place)
+		if shown.IsPrompt() {
+			others[textOf(shown)] = true
+		} else {
+			s.stored = append(s.stored, entry{Print: shown, at: place})
+		}
+	}
+	return others
+}
+
+func textOf(p Print) [2]uint64 { return [2]uint64{p.hash, p.arguments} }
+
+// hasNewPrompt reports whether the client has put a system message into an interval.
+func (d *differ) hasNewPrompt(s interval, others map[[2]uint64]bool) bool {
+	for i := int(s.older.sent.at); i < int(s.newer.sent.at)-1; i++ {
+		if d.request[i].IsPrompt() && !others[textOf(d.request[i])] && !d.purged[i] {
+			return true
+		}
+	}
+	return false
+}
+
+// hasChangedCopy reports whether Match has taken a message of an interval for a purged one, by its position.
+func (d *differ) hasChangedCopy(s interval) bool {
+	for i := int(s.older.sent.at); i < int(s.newer.sent.at)-1; i++ {
+		if d.purged[i] && !d.request[i].IsBlank() && !d.rememberedAnywhere()[d.request[i].hash] {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutOldTexts returns s.sent without the messages that the back end has deleted or replaced. It takes
+// their replacements out of s.stored.
+func (d *differ) withoutOldTexts(s *interval, gone map[[2]uint64]bool) (rest []entry) {
+	for _, e := range s.sent {
+		sameKind := func(stored entry) bool { return !stored.IsBlank() && stored.reply == e.reply && !stored.step }
+		isEdit := func(stored entry) bool { return sameKind(stored) && stored.edited }
+		isBackEndsEdit := func(stored entry) bool {
+			former, _ := d.log.Former(stored.at)
+			return sameKind(stored) && !former.IsBlank()
+		}
+		switch {
+		case gone[textOf(e.Print)]:
+		case !d.isFormerEdit(e.hash), slices.ContainsFunc(s.stored, isEdit): // the user may undo an edit
+			rest = append(rest, e)
+			continue
+		default:
+			if i := slices.IndexFunc(s.stored, isBackEndsEdit); i >= 0 {
+				s.stored = slices.Delete(s.stored, i, i+1)
+			}
+		}
+		d.returns = d.returns || d.wasHidden(e.Print)
+	}
+	return rest
+}
+
+// isFormerEdit reports whether a turn has stored an edit with this hash. Log.Former has only the first text
+// of a place, so it misses such an edit once the back end has replaced or deleted that.
+func (d *differ) isFormerEdit(hash uint64) bool {
+	if d.formerEdited == nil {
+		d.formerEdited = map[uint64]bool{}
+		last := d.log.Last()
+		for place := last - min(last, MaxCompared) + 1; place <= last; place++ {
+			if former, _ := d.log.Former(place); former.edited {
+				d.formerEdited[former.hash] = true
+			}
+		}
+		for j := range d.stored.count() {
+			if e := d.stored.list[j]; e.edited { // it is still live
+				delete(d.formerEdited, e.hash)
+			}
+		}
+	}
+	return d.formerEdited[hash]
+}
+
+// withoutStepTexts returns s.sent without the texts of tool steps, which a chat UI may show as replies.
+// It takes those steps out of s.stored.
+func withoutStepTexts(s *interval) (rest []entry) {
+	for _, e := range s.sent {
+		i := slices.IndexFunc(s.stored, func(stored entry) bool {
+			return stored.step && stored.reply && stored.said() == e.said()
+		})
+		if e.reply && !e.step && i >= 0 {
+			s.stored = slices.Delete(s.stored, i, i+1)
+		} else {
+			rest = append(rest, e)
+		}
+	}
+	return rest
+}
+
+// dialogue returns the indexes in s.stored of the questions and the final replies.
+func (s interval) dialogue() (indexes []int) {
+	// A joined reply has the texts of its whole answer.
+	hasLaterStep := s.newer.stored.step || s.newer.sent.joined
+	endsAnswer := !s.continuesAnswer()
+	for i, e := range slices.Backward(s.stored) {
+		// A final reply has a call if the provider has run that itself.
+		isFinal := e.reply && !hasLaterStep && (!e.step || endsAnswer && e.letters > 0)
+		if e.asks() || isFinal {
+			indexes = append(indexes, i)
+		}
+		if !e.IsBlank() {
+			hasLaterStep = !e.asks() && (hasLaterStep || e.step)
+			endsAnswer = e.asks()
+		}
+	}
+	slices.Reverse(indexes)
+	return indexes
+}
+
+// continuesAnswer reports whether the request has the rest of the answer that s ends in.
+func (s interval) continuesAnswer() bool { return s.newer.stored.reply || s.newer.stored.step }
+
+// findEdits pairs the sent messages of an interval with the stored ones that they replace. rest is the
+// interval without those.
+func (d *differ) findEdits(s interval) (edits []change, rest interval) {
+	if len(s.sent) == 0 {
+		return nil, s
+	}
+	opensRequest := s.older.sent.at == 0
+	dialogue := s.dialogue()
+	isNote := func(i int) bool { return d.writerOf(s.stored[i].at) != gatewayWriter }
+	if !opensRequest {
+		dialogue = slices.DeleteFunc(dialogue, isNote)
+	}
+	sameKind := func(e entry, i int) bool { return e.reply == s.stored[i].reply }
+	// A summary and its acknowledgement may replace the first exchange, but no summary is a single question.
+	mayBeSummary := opensRequest && len(s.sent) > 1
+	isOneForOne := !mayBeSummary && slices.EqualFunc(s.sent, dialogue, sameKind)
+
+	// replaces adds the edit if e stands for the stored message i. Beside a deletion, only its text shows that.
+	replaces := func(e entry, i int) bool {
+		index := int(e.at) - 1
+		if !sameKind(e, i) {
+			return false
+		}
+		like := d.compare(s.stored[i].at, index)
+		if like == lacksOnlyFiles {
+			d.lacksFiles = true
+			return true
+		}
+		isCertain := isOneForOne || like == partOfText
+		if !isCertain || s.stored[i].step || isNote(i) {
+			return false
+		}
+		edits = append(edits, change{place: s.stored[i].at, index: index, steps: stepsBefore(s.stored, i)})
+		return true
+	}
+	rest = s
+	end := len(s.stored)
+	for len(rest.sent) > 0 && len(dialogue) > 0 && replaces(rest.sent[len(rest.sent)-1], dialogue[len(dialogue)-1]) {
+		end = dialogue[len(dialogue)-1]
+		rest.newer = resentMessage{stored: s.stored[end], sent: rest.sent[len(rest.sent)-1]}
+		rest.sent, dialogue = rest.sent[:len(rest.sent)-1], dialogue[:len(dialogue)-1]
+	}
+	start := 0
+	for !opensRequest && len(rest.sent) > 0 && len(dialogue) > 0 && replaces(rest.sent[0], dialogue[0]) {
+		start = dialogue[0] + 1
+		rest.sent, dialogue = rest.sent[1:], dialogue[1:]
+	}
+	rest.stored = s.stored[start:end]
+	return edits, rest
+}
+
+// stepsBefore returns the places of the model's other messages in the answer that ends with stored[i].
+func stepsBefore(stored []entry, i int) (places []uint64) {
+	if !stored[i].reply {
+		return nil
+	}
+	for _, e := range slices.Backward(stored[:i]) {
+		if e.asks() {
+			break
+		}
+		if e.reply {
+			places = append(places, e.at)
+		}
+	}
+	slices.Reverse(places)
+	return places
+}
+
+// hideOmitted hides the questions and final replies of an interval. The steps of an answer go only with
+// their whole exchange.
+func (d *differ) hideOmitted(s interval) {
+	dialogue := s.dialogue()
+	if len(dialogue) == 0 {
+		return
+	}
+	// The messages from this index on belong to an exchange whose reply the client has resent.
+	kept := len(s.stored)
+	for s.continuesAnswer() && kept > 0 && !s.stored[kept-1].asks() {
+		kept--
+	}
+	inHiddenExchange := false
+	for i, e := range s.stored {
+		_, isDialogue := slices.BinarySearch(dialogue, i)
+		_, precedesDialogue := slices.BinarySearch(dialogue, i+1)
+		isReasoningOfReply := e.empty && precedesDialogue && s.stored[i+1].reply
+		goesWithExchange := inHiddenExchange && i < kept
+		if !isDialogue && !isReasoningOfReply && !goesWithExchange {
+			continue
+		}
+		writer := d.writerOf(e.at)
+		isAnswered := e.asks() && s.isAnswered(i)
+		switch {
+		case writer != gatewayWriter:
+			// The user has never seen a note, but may have deleted a part of an imported exchange.
+			isNote := writer == backEndWriter && !isAnswered && !s.isReplyToQuestion(i)
+			d.incomplete = d.incomplete || isDialogue && !isNote
+			d.omitsNotes = d.omitsNotes || isDialogue && isNote
+			inHiddenExchange = inHiddenExchange && !isAnswered
+		case e.asks() && !s.lacksReplyTo(i) && d.hasOnlyFiles(e.at):
+			d.lacksFiles = true
+		default:
+			d.hidden = append(d.hidden, e.at)
+			inHiddenExchange = inHiddenExchange || e.asks()
+		}
+	}
+}
+
+// isAnswered reports whether the model has written the message after s.stored[i].
+func (s interval) isAnswered(i int) bool {
+	if i+1 == len(s.stored) {
+		return s.newer.stored.reply
+	}
+	return s.stored[i+1].reply || s.stored[i+1].empty
+}
+
+// isReplyToQuestion reports whether s.stored[i] is a reply in the place right after its input.
+func (s interval) isReplyToQuestion(i int) bool {
+	input := s.older.stored
+	if i > 0 {
+		input = s.stored[i-1]
+	}
+	return s.stored[i].reply && !input.reply && !input.IsBlank() && input.at+1 == s.stored[i].at
+}
+
+// lacksReplyTo reports whether the client has also omitted the reply to the question s.stored[i].
+func (s interval) lacksReplyTo(i int) bool {
+	return slices.ContainsFunc(s.dialogue(), func(k int) bool { return k > i && s.stored[k].reply })
+}
