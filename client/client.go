@@ -59,6 +59,7 @@ type Client struct {
 	probes sync.Map       // the *probeResult in flight, by node
 
 	throttle throttle
+	turns    openTurns
 	windows  windowCache
 
 	ignoredMu sync.Mutex

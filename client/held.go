@@ -19,25 +19,30 @@ const (
 
 	// After begunRun places for begun work, another call gets one, so that a bulk load starves no turn.
 	begunRun = 3
-	// urgentRun replaces it once begun work has waited over urgentWait. An agent's turn leads to a
-	// dozen writes, so the larger share would begin more turns than can finish. Batches do not
-	// count: their backlog is a bulk load, which fewer turns would not shorten.
+	// urgentRun replaces it once the client's own replies have waited over urgentWait. An agent's turn
+	// leads to a dozen writes, so the larger share would begin more turns than can finish. Other
+	// replies do not count: their backlog may be a bulk load, which fewer turns would not shorten.
 	urgentRun  = 31
 	urgentWait = 5 * time.Second
+	// A client that has held no turn or read for appendsOnlyAfter only appends. It cannot tell its own
+	// replies, and has no turn to starve, so all of them count.
+	appendsOnlyAfter = 30 * time.Second
 	// After freshRun places for a backlog of fresh calls, a retry that has waited over fairWait gets one.
 	freshRun = 3
 )
 
 // heldCalls are the calls that wait for a place, and decides their order.
 type heldCalls struct {
-	begun, batches, fresh, rejected lane
+	// own and others have begun work.
+	own, others, fresh, rejected lane
 	// appends has the plain appends of all lanes, by context.
 	appends map[string]*lane
 	added   uint64
 	run     int // places that begun work has got since another call got one
 	passed  int // places that fresh calls have got while a retry was due
 
-	batchIsNext bool
+	readAt      time.Time // when the last turn or read was held
+	otherIsNext bool
 }
 
 type heldCall struct {
@@ -67,17 +72,20 @@ func (l *lane) next(fairFor time.Duration) *heldCall {
 }
 
 func (h *heldCalls) len() int {
-	return h.begun.Len() + h.batches.Len() + h.fresh.Len() + h.rejected.Len()
+	return h.own.Len() + h.others.Len() + h.fresh.Len() + h.rejected.Len()
 }
 
 // add returns nil if too many calls are waiting.
 func (h *heldCalls) add(w work, past attempts) *heldCall {
+	if !w.begun && !w.plain {
+		h.readAt = time.Now()
+	}
 	to := &h.fresh
 	switch {
-	case w.batch:
-		to = &h.batches
+	case w.own:
+		to = &h.own
 	case w.begun:
-		to = &h.begun
+		to = &h.others
 	case past.rejected:
 		to = &h.rejected
 	case !past.sent && to.Len() >= maxBacklog && to.hasWaited(fairWait):
@@ -126,12 +134,12 @@ func (h *heldCalls) take(crowded bool) *heldCall {
 }
 
 func (h *heldCalls) choose(crowded bool) *heldCall {
-	begun := h.begun.Len() + h.batches.Len()
+	begun := h.own.Len() + h.others.Len()
 	if begun == h.len() {
 		return h.chooseBegun()
 	}
 	longestRun := begunRun
-	if h.begun.hasWaited(urgentWait) {
+	if h.isUrgent() {
 		longestRun = urgentRun
 	}
 	if begun > 0 && h.run < longestRun {
@@ -142,14 +150,19 @@ func (h *heldCalls) choose(crowded bool) *heldCall {
 	return h.chooseOther(crowded)
 }
 
+func (h *heldCalls) isUrgent() bool {
+	onlyAppends := time.Since(h.readAt) > appendsOnlyAfter
+	return h.own.hasWaited(urgentWait) || onlyAppends && h.others.hasWaited(urgentWait)
+}
+
 // chooseBegun alternates between the two lanes, so that a bulk load buries no reply.
 func (h *heldCalls) chooseBegun() *heldCall {
-	isBatch := h.begun.Len() == 0 || h.batchIsNext && h.batches.Len() > 0
-	h.batchIsNext = !isBatch
-	if isBatch {
-		return h.batches.next(begunFairWait)
+	isOther := h.own.Len() == 0 || h.otherIsNext && h.others.Len() > 0
+	h.otherIsNext = !isOther
+	if isOther {
+		return h.others.next(begunFairWait)
 	}
-	return h.begun.next(begunFairWait)
+	return h.own.next(begunFairWait)
 }
 
 func (h *heldCalls) chooseOther(crowded bool) *heldCall {

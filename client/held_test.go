@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,25 +24,42 @@ func readSharedCases(t *testing.T, name string, into any) {
 
 func TestWorkOfRequests(t *testing.T) {
 	var cases []struct {
+		After        string // an earlier request
+		WaitMs       int
 		Method, Path string
 		Body         json.RawMessage
 		Work         struct {
-			Begun, Plain, Batch bool
-			Context             string
+			Begun, Own, Plain bool
+			Context           string
 		}
 	}
 	readSharedCases(t, "work.json", &cases)
 	for _, c := range cases {
 		r := &Request{Method: c.Method, Path: "/v1" + c.Path}
-		want := work{begun: c.Work.Begun, context: c.Work.Context, plain: c.Work.Plain, batch: c.Work.Batch}
-		require.Equal(t, want, workOf(t.Context(), r, c.Body), "%s %s", c.Path, c.Body)
+		want := work{begun: c.Work.Begun, own: c.Work.Own, context: c.Work.Context, plain: c.Work.Plain}
+		var turns openTurns
+		synctest.Test(t, func(t *testing.T) {
+			method, path, _ := strings.Cut(c.After, " ")
+			turns.note(&Request{Method: method, Path: "/v1" + path})
+			time.Sleep(time.Duration(c.WaitMs) * time.Millisecond)
+			require.Equal(t, want, workOf(t.Context(), r, c.Body, &turns), "%s %s after %s", c.Path, c.Body, c.After)
+		})
 		for end := range len(c.Body) {
-			require.False(t, workOf(t.Context(), r, c.Body[:end]).begun, "raw JSON may be invalid")
+			require.False(t, workOf(t.Context(), r, c.Body[:end], &turns).begun, "raw JSON may be invalid")
 		}
 	}
 }
 
-type callKind struct{ Begun, Plain, Batch, Rejected bool }
+func TestOpenTurnsAreBounded(t *testing.T) {
+	var turns openTurns
+	for n := range 2*maxTurns + 1 {
+		turns.note(&Request{Path: "/v1/contexts/" + strconv.Itoa(n) + "/context"})
+	}
+	require.False(t, turns.has(strconv.Itoa(maxTurns-1)))
+	require.True(t, turns.has(strconv.Itoa(maxTurns)))
+}
+
+type callKind struct{ Begun, Own, Plain, Rejected bool }
 
 type queueStep struct {
 	Hold, Next                                     []string
@@ -70,7 +88,7 @@ func playQueue(t *testing.T, kinds map[string]callKind, steps []queueStep) {
 	call := func(name string) {
 		kindName, id, _ := strings.Cut(name, ":")
 		kind := kinds[kindName]
-		w := work{begun: kind.Begun, context: id, plain: kind.Plain, batch: kind.Batch}
+		w := work{begun: kind.Begun, own: kind.Own, context: id, plain: kind.Plain}
 		if limiter.wait(ctx, w, attempts{sent: kind.Rejected, rejected: kind.Rejected}) {
 			admitted <- name
 		}

@@ -128,6 +128,12 @@ func (r *modelRun) turn(chat *Conversation, counts bool) bool {
 	return err == nil
 }
 
+// question reports whether the append of a question has succeeded.
+func (r *modelRun) question(chat *Conversation) bool {
+	_, err := chat.Append(r.t.Context(), User("Hello?"), nil)
+	return err == nil
+}
+
 // reply stores the steps of a reply, each after a call of the model.
 func (r *modelRun) reply(chat *Conversation, steps int) {
 	for range steps {
@@ -182,4 +188,51 @@ func TestModelOneOverloadedLeader(t *testing.T) {
 			require.Greater(t, run.quickShare(t, 100), 0.99)
 		})
 	}
+}
+
+func TestModelRepliesAtTwiceTheCapacity(t *testing.T) {
+	const capacity = 100
+	for _, c := range []struct {
+		name        string
+		rate, steps int
+		ask         func(*modelRun, *Conversation) bool
+	}{
+		{"turns", capacity, 1, func(r *modelRun, chat *Conversation) bool { return r.turn(chat, true) }},
+		{"turns of agents", 2 * capacity / 7, 6, func(r *modelRun, chat *Conversation) bool { return r.turn(chat, true) }},
+		{"only appends", capacity, 1, (*modelRun).question},
+		{"only appends of agents", 2 * capacity / 7, 6, (*modelRun).question},
+		// A worker has no questions to hold back. At this rate, its queue is shorter than a timeout.
+		{"a worker", 3 * capacity / 2, 1, func(*modelRun, *Conversation) bool { return true }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			run := runModel(t, &modelStore{capacity: capacity}, 1, func(run *modelRun, clients []*Client) {
+				run.offer(clients, c.rate, func(_ int, chat *Conversation) {
+					if c.ask(run, chat) {
+						run.reply(chat, c.steps)
+					}
+				})
+			})
+			require.Zero(t, run.lost.Load())
+		})
+	}
+}
+
+func TestModelCopiedRepliesStarveNoTurn(t *testing.T) {
+	const rate = 20
+	run := runModel(t, &modelStore{capacity: 100}, 1, func(run *modelRun, clients []*Client) {
+		for range 1000 {
+			run.calls.Go(func() {
+				for time.Since(run.began) < modelLoadTime {
+					_, _ = clients[0].Conversation("old").Append(run.t.Context(), Assistant("Old."), nil) // the job repeats it
+				}
+			})
+		}
+		run.offer(clients, rate, func(_ int, chat *Conversation) {
+			if run.turn(chat, true) {
+				run.reply(chat, 1)
+			}
+		})
+	})
+	require.Greater(t, run.quickShare(t, rate), 0.7)
+	require.Zero(t, run.lost.Load())
 }

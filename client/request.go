@@ -63,6 +63,16 @@ func (r *Request) method() string {
 	return r.Method
 }
 
+// query returns the parameters, which may also be in Path.
+func (r *Request) query() url.Values {
+	_, rawQuery, hasQuery := strings.Cut(r.Path, "?")
+	if !hasQuery {
+		return r.Query
+	}
+	query, _ := url.ParseQuery(rawQuery) // the server reports an invalid one
+	return query
+}
+
 // do sends r until it is answered, and returns the status and body of the response.
 func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte, err error) {
 	if !strings.HasPrefix(r.Path, "/") { // else it would become a part of the host's name
@@ -84,7 +94,7 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 	if key == "" && r.method() != http.MethodGet && r.method() != http.MethodHead {
 		key = rand.Text()
 	}
-	classify := func() work { return workOf(ctx, r, body) }
+	classify := func() work { return workOf(ctx, r, body, &c.turns) }
 	err = c.retry(ctx, classify, attempts{size: len(body), path: r.Path}, func(node string, limit silenceLimit) error {
 		resp, err := c.send(ctx, node, limit, r, body, key)
 		var incomplete *Error
@@ -106,6 +116,9 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 		}
 		return nil
 	})
+	if err == nil {
+		c.turns.note(r)
+	}
 	return status, answer, err
 }
 

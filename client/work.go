@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,12 +14,12 @@ import (
 type work struct {
 	// begun work stores the output of a model or a tool, which is already paid for.
 	begun bool
+	// own is begun work for a turn of this client. Other replies may be copies, as in a bulk load.
+	own bool
 	// context is the escaped id of the conversation, if the request writes messages.
 	context string
 	// plain says that it writes messages, and reads no window.
 	plain bool
-	// batch is begun work that is a plain write of several messages, as in a bulk load.
-	batch bool
 }
 
 var (
@@ -44,23 +43,18 @@ func withBegunWork(ctx context.Context, isBegun func() bool) context.Context {
 func readWork() work { return work{} }
 
 // workOf classifies a request with its encoded body.
-func workOf(ctx context.Context, r *Request, body []byte) work {
+func workOf(ctx context.Context, r *Request, body []byte, turns *openTurns) work {
 	isBegun, marked := ctx.Value(begunKey{}).(func() bool)
 	begun := marked && isBegun()
-	path, rawQuery, hasQuery := strings.Cut(r.Path, "?")
+	path, _, _ := strings.Cut(r.Path, "?")
+	id, _ := splitContextPath(path)
 	if !messageWrite.MatchString(r.method() + " " + path) {
-		return work{begun: begun}
+		return work{begun: begun, own: begun && turns.has(id)}
 	}
-	query := r.Query
-	if hasQuery {
-		query, _ = url.ParseQuery(rawQuery) // the server reports an invalid one
-	}
-	id, _, _ := strings.Cut(strings.TrimPrefix(path, "/v1/contexts/"), "/")
+	query := r.query()
 	isCopy := query.Get("import") == "true" // the other store still has its replies
-	isOutput := !isCopy && endsInOutput(body)
-	plain := query.Get("window") != "true"
-	batch := isOutput && plain && len(jsonscan.List(messagesOf(body))) > 1
-	return work{begun: begun || isOutput, context: id, plain: plain, batch: batch}
+	begun = begun || !isCopy && endsInOutput(body)
+	return work{begun: begun, own: begun && turns.has(id), context: id, plain: query.Get("window") != "true"}
 }
 
 // messagesOf returns the message or the list of messages of a write, or nil if the body is invalid.

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createClient } from '@fastpaca/fastpaca';
-import { answerChat, saveChat } from '@fastpaca/fastpaca/ai';
+import { answerChat, loadChat, saveChat } from '@fastpaca/fastpaca/ai';
 import { FastpacaSessionStore } from '@fastpaca/fastpaca/claude';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
@@ -12,15 +12,15 @@ import { emptyCheckpoint } from '@langchain/langgraph-checkpoint';
 const owner = { user: 'u7' };
 const say = (role, id = role) => ({ id, role, parts: [{ type: 'text', text: 'Hello' }] });
 
-/** Returns a client, and a list that says for each of its requests whether that is begun work. */
-function watchedClient() {
+/** Returns a client, and a list that says for each of its requests whether that is begun work, or has another `mark`. */
+function watchedClient(mark = 'begun') {
   const client = createClient({ baseUrl: process.env.FASTPACA_URL });
   const { throttle, classifier } = client.transport;
   const [run, workOf] = [throttle.run.bind(throttle), classifier.workOf.bind(classifier)];
   const begun = [];
   classifier.workOf = (method, target, json) => {
     const work = workOf(method, target, json);
-    if (!target.includes('/drafts/')) begun.push(work.begun); // a reply is stored without its pieces, too
+    if (!target.includes('/drafts/')) begun.push(work[mark]); // a reply is stored without its pieces, too
     return work;
   };
   throttle.run = (call, attempt) => {
@@ -71,5 +71,28 @@ for (const [name, write] of Object.entries(WRITES)) {
     assert.deepEqual(new Set(begun.splice(0)), new Set([true]));
     await client.conversation(id).turn(say('user', 'next'), { create: true });
     assert.deepEqual(begun, [false]);
+  });
+}
+
+/** The read with which each framework begins a turn. */
+const READS = {
+  append: (client, id) => client.conversation(id).window(),
+  saveChat: (client, id) => loadChat(id, { client }),
+  history: (client, sessionId) => new FastpacaChatMessageHistory({ client, sessionId }).getMessages(),
+  claude: (client, sessionId) => new FastpacaSessionStore({ client }).load({ projectKey: 'p', sessionId }),
+  agents: (client, sessionId) => new FastpacaSession({ client, sessionId }).getItems(),
+  langgraph: (client, thread_id) => new FastpacaSaver({ client }).getTuple({ configurable: { thread_id } }),
+};
+
+for (const [name, read] of Object.entries(READS)) {
+  test(`${name} is the client's own reply only after its read`, async () => {
+    const { client, begun: own } = watchedClient('own');
+    const id = `chat:${crypto.randomUUID()}`;
+    await WRITES[name](client, id);
+    assert.deepEqual(new Set(own), new Set([false]));
+    await read(client, id);
+    own.length = 0;
+    await WRITES[name](client, id);
+    assert.deepEqual(new Set(own), new Set([true]));
   });
 }

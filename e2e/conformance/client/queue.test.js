@@ -4,17 +4,27 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { createClient } from '@fastpaca/fastpaca';
 import { Throttle } from '../node_modules/@fastpaca/fastpaca/dist/throttle.js';
-import { Classifier } from '../node_modules/@fastpaca/fastpaca/dist/work.js';
+import { OpenTurns } from '../node_modules/@fastpaca/fastpaca/dist/turns.js';
 
 const read = name => JSON.parse(readFileSync(`${process.env.CASES}/${name}`, 'utf8'));
 const settle = () => new Promise(resolve => setImmediate(resolve));
 const repeat = (names, times) => Array.from({ length: times }, () => names).flat();
 
-test('the work of requests', () => {
-  for (const { method, path, body, work } of read('work.json')) {
+test('the work of requests', async t => {
+  t.mock.timers.enable({ apis: ['Date'] });
+  for (const { after, waitMs = 0, method, path, body, work } of read('work.json')) {
+    const client = createClient({ baseUrl: 'http://store.invalid', fetch: async () => Response.json({}) });
+    if (after) await client.request(...after.split(' '));
+    t.mock.timers.tick(waitMs);
     const json = JSON.stringify(body ?? undefined);
-    assert.deepEqual(new Classifier().workOf(method, path, json), { batch: false, ...work }, `${path} ${json}`);
+    assert.deepEqual(client.transport.classifier.workOf(method, path, json), { own: false, ...work }, `${path} ${json} after ${after}`);
   }
+});
+
+test('open turns are bounded', () => {
+  const turns = new OpenTurns();
+  for (let n = 0; n <= 40_000; n++) turns.add(String(n));
+  assert.deepEqual([turns.has('19999'), turns.has('20000')], [false, true]);
 });
 
 test('only an overloaded store sets a limit', async () => {
@@ -36,8 +46,8 @@ for (const [title, steps] of Object.entries(cases)) {
     const sent = [];
     const start = name => {
       const [kind, context] = name.split(':');
-      const { begun, plain, batch, rejected } = kinds[kind];
-      const call = { sent: rejected, rejected, target: '/', end: 60_000, signal: abort.signal, classify: () => ({ begun, plain, batch, context }) };
+      const { begun, own, plain, rejected } = kinds[kind];
+      const call = { sent: rejected, rejected, target: '/', end: 60_000, signal: abort.signal, classify: () => ({ begun, own, plain, context }) };
       const attempt = () => new Promise(respond => sent.push({ name, call, respond }));
       throttle.run(call, attempt).catch(error => assert.equal(error, abort.signal.reason));
     };

@@ -68,6 +68,15 @@ class BegunWork(unittest.IsolatedAsyncioTestCase):
                 await session.get_items()
         self.assertEqual((set(writes), set(reads)), ({True}, {False}))
 
+    async def test_items_are_own_replies_only_after_a_read(self) -> None:
+        async with AsyncClient(URLS) as client:
+            session = FastpacaSession(f"chat:{uuid.uuid4()}", client=client)
+            for expected in (False, True):
+                with watch_begun("own") as own:
+                    await session.add_items(ITEMS)
+                self.assertEqual(set(own), {expected})
+                await session.get_items()
+
 
 class Looping(Scripted):
     """Calls a tool in its first replies, and records its inputs."""

@@ -79,7 +79,7 @@ class BegunWork(Case):
         graph.add_node("model", lambda _: {"messages": [AIMessage("Hello")]})
         graph = graph.add_edge(START, "model").compile(checkpointer=self.saver)
         for invoke in (graph.invoke, lambda *args: asyncio.run(graph.ainvoke(*args))):
-            with watch_begun() as begun:
+            with watch_begun("own") as begun:
                 invoke({"messages": ["Hi"]}, new_thread())
             self.assertEqual((begun[0], set(begun[1:])), (False, {True}))
 

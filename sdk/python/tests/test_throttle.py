@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
+import httpx
 from test_draft import in_fake_time
 
 from fastpaca import Client, FastpacaError
@@ -19,6 +20,7 @@ from fastpaca._network import run
 from fastpaca._request import request
 from fastpaca._throttle import MIN_LIMIT, Throttle, Throttles
 from fastpaca._transport import Transport, _Retryable
+from fastpaca._turns import MAX_TURNS, OpenTurns
 from fastpaca._work import Work, work_of
 
 SHARED = Path(__file__).parent / "../../../client/testdata"
@@ -103,7 +105,23 @@ class SharedCases(unittest.TestCase):
     def test_work(self) -> None:
         for case in json.loads((SHARED / "work.json").read_text()):
             sent = request(case["method"], "/v1" + case["path"], body=case["body"])
-            self.assertEqual(work_of(sent), Work(**case["work"]), case)
+            client = Client("http://store.invalid")
+            with mock.patch("fastpaca._turns.monotonic", return_value=0) as clock:
+                if "after" in case:
+                    method, path = case["after"].split()
+                    response = (None, httpx.Response(204), b"")
+                    with mock.patch.object(Transport, "_attempt", return_value=response):
+                        client.request(method, "/v1" + path)
+                clock.return_value = case.get("waitMs", 0) / 1000
+                work = work_of(sent, client._core._transport.turns)
+            self.assertEqual(work, Work(**case["work"]), case)
+
+    def test_open_turns_are_bounded(self) -> None:
+        turns = OpenTurns()
+        for n in range(2 * MAX_TURNS + 1):
+            turns.begin(str(n))
+        self.assertNotIn(str(MAX_TURNS - 1), turns)
+        self.assertIn(str(MAX_TURNS), turns)
 
     def test_only_an_overloaded_store_sets_a_limit(self) -> None:
         shared = json.loads((SHARED / "overload.json").read_text())
@@ -135,7 +153,7 @@ class SharedCases(unittest.TestCase):
         async def call(name: str) -> None:
             kind_name, context = name.split(":")
             kind = kinds[kind_name]
-            work = Work(kind["begun"], context, kind["plain"], kind.get("batch", False))
+            work = Work(kind["begun"], context, kind["plain"], kind.get("own", False))
             if await throttle.enter(60, lambda: work, Attempts(kind["rejected"], kind["rejected"])):
                 admitted.append(name)
 

@@ -50,6 +50,11 @@ export function asBegunWork<T>(context: Context, task: () => Promise<T>): Promis
   return transport ? transport.classifier.asBegunWork(context.id, task) : task();
 }
 
+/** Says that a framework reads the history for a model call. Its reply is then this client's own, as after the read of a window. */
+export function beginTurn(client: FastpacaClient, id: string): void {
+  realTransportOf(client)?.classifier.beginTurn(id);
+}
+
 export interface OwnerOption {
   /**
    * The user whose chat it is, such as `{ user: 'u7' }`. A new chat gets this metadata. Calls for a

@@ -83,7 +83,7 @@ export class Chat {
   private readonly path: string;
 
   constructor(
-    private readonly client: FastpacaClient,
+    readonly client: FastpacaClient,
     readonly context: Context,
   ) {
     this.path = `/contexts/${encodeURIComponent(context.id)}`;

@@ -9,7 +9,7 @@
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
 import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
-import { asBegunWork, checksOf, clientOf, found, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters.js';
+import { asBegunWork, beginTurn, checksOf, clientOf, found, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
 import { hasContent, isStepStart, toReply } from './ai-messages.js';
@@ -115,6 +115,7 @@ export async function loadChat<M extends UIMessage = UIMessage>(
   const { limit } = options;
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
   const chat = await chatOf('loadChat', id, options, { active: true });
+  beginTurn(chat.client, id);
   const { shown } = await chat.load(limit === undefined ? 1 : -limit);
   const messages = shown.map(({ message }) => detachCutOff(message as M));
   if (!hidesSystem(options)) return messages;

@@ -8,7 +8,7 @@
  * stands there as the API has it, so that the context's window and pages can show it. The rest of
  * the entry is in `metadata.claude`.
  */
-import { asBegunWork, batches, claim, clientOf, collect, found, mayRead, settingsFor, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
+import { asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, settingsFor, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
 import { join, split, type Chunked } from './claude-chunks.js';
 import type { FastpacaClient } from './client.js';
 import { hasOwner, requireOwner } from './context.js';
@@ -98,6 +98,7 @@ export class FastpacaSessionStore {
   /** Returns the entries of a transcript, or null if there is none. */
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const id = await this.contextId(key);
+    beginTurn(this.client, id);
     if (!(await mayRead(this.client.conversation(id), this.owner))) return null;
     const entries = await this.entries(id);
     return entries.length > 0 ? entries.map(toEntry) : null;

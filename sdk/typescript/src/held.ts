@@ -17,12 +17,17 @@ const MAX_BACKLOG = 1_000;
 /** After so many places for begun work, another call gets one, so that a bulk load starves no turn. */
 const BEGUN_RUN = 3;
 /**
- * Replaces BEGUN_RUN once begun work has waited over URGENT_WAIT_MS. An agent's turn leads to a
- * dozen writes, so the larger share would begin more turns than can finish. Batches do not
- * count: their backlog is a bulk load, which fewer turns would not shorten.
+ * Replaces BEGUN_RUN once the client's own replies have waited over URGENT_WAIT_MS. An agent's turn
+ * leads to a dozen writes, so the larger share would begin more turns than can finish. Other
+ * replies do not count: their backlog may be a bulk load, which fewer turns would not shorten.
  */
 const URGENT_RUN = 31;
 const URGENT_WAIT_MS = 5_000;
+/**
+ * A client that has held no turn or read for so long only appends. It cannot tell its own replies,
+ * and has no turn to starve, so all of them count.
+ */
+const APPENDS_ONLY_AFTER_MS = 30_000;
 /** After so many places for a backlog of fresh calls, a retry that has waited over FAIR_WAIT_MS gets one. */
 const FRESH_RUN = 3;
 
@@ -47,8 +52,9 @@ type Lane = HeldCall[];
 
 /** The calls that wait for a place, and their order. */
 export class HeldCalls {
-  private readonly begun: Lane = [];
-  private readonly batches: Lane = [];
+  /** `own` and `others` have begun work. */
+  private readonly own: Lane = [];
+  private readonly others: Lane = [];
   private readonly fresh: Lane = [];
   private readonly rejected: Lane = [];
   /** The plain appends of all lanes, by context. */
@@ -58,17 +64,20 @@ export class HeldCalls {
   private run = 0;
   /** The places that fresh calls have got while a retry was due. */
   private passed = 0;
-  private batchIsNext = false;
+  /** When the last turn or read was held. */
+  private readAt = -Infinity;
+  private otherIsNext = false;
 
   get length(): number {
-    return this.begun.length + this.batches.length + this.fresh.length + this.rejected.length;
+    return this.own.length + this.others.length + this.fresh.length + this.rejected.length;
   }
 
   /** Returns undefined if too many calls are waiting. */
   add(work: Work, past: Attempts, admit: () => void): HeldCall | undefined {
+    if (!work.begun && !work.plain) this.readAt = Date.now();
     let lane = this.fresh;
-    if (work.batch) lane = this.batches;
-    else if (work.begun) lane = this.begun;
+    if (work.own) lane = this.own;
+    else if (work.begun) lane = this.others;
     else if (past.rejected) lane = this.rejected;
     else if (!past.sent && lane.length >= MAX_BACKLOG && hasWaited(lane, FAIR_WAIT_MS)) return undefined;
     if (lane.length >= MAX_HELD_CALLS) return undefined;
@@ -102,9 +111,9 @@ export class HeldCalls {
   }
 
   private choose(crowded: boolean): HeldCall {
-    const begun = this.begun.length + this.batches.length;
+    const begun = this.own.length + this.others.length;
     if (begun === this.length) return this.chooseBegun();
-    const longestRun = hasWaited(this.begun, URGENT_WAIT_MS) ? URGENT_RUN : BEGUN_RUN;
+    const longestRun = this.isUrgent() ? URGENT_RUN : BEGUN_RUN;
     if (begun > 0 && this.run < longestRun) {
       this.run++;
       return this.chooseBegun();
@@ -113,11 +122,16 @@ export class HeldCalls {
     return this.chooseOther(crowded);
   }
 
+  private isUrgent(): boolean {
+    const onlyAppends = Date.now() - this.readAt > APPENDS_ONLY_AFTER_MS;
+    return hasWaited(this.own, URGENT_WAIT_MS) || (onlyAppends && hasWaited(this.others, URGENT_WAIT_MS));
+  }
+
   /** Alternates between the two lanes, so that a bulk load buries no reply. */
   private chooseBegun(): HeldCall {
-    const isBatch = this.begun.length === 0 || (this.batchIsNext && this.batches.length > 0);
-    this.batchIsNext = !isBatch;
-    return nextOf(isBatch ? this.batches : this.begun, BEGUN_FAIR_WAIT_MS);
+    const isOther = this.own.length === 0 || (this.otherIsNext && this.others.length > 0);
+    this.otherIsNext = !isOther;
+    return nextOf(isOther ? this.others : this.own, BEGUN_FAIR_WAIT_MS);
   }
 
   private chooseOther(crowded: boolean): HeldCall {

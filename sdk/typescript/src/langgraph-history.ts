@@ -9,7 +9,7 @@
  */
 import { BaseListChatMessageHistory } from '@langchain/core/chat_history';
 import { mapStoredMessagesToChatMessages, type BaseMessage, type StoredMessage } from '@langchain/core/messages';
-import { append, asBegunWork, batches, claim, clientOf, collect, found, mayRead, settingsFor, windowOf, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
+import { append, asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, settingsFor, windowOf, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { convertForeign, liveSource, windowSource } from './foreign.js';
 import { asInWindow, countBlocks } from './langgraph-cuts.js';
@@ -52,6 +52,7 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
     const { sessionId, budgetTokens } = this.options;
     const context = await this.client.context(sessionId);
     if (!(await mayRead(context, this.options.owner))) return [];
+    beginTurn(this.client, sessionId);
     const messages =
       budgetTokens === undefined
         ? await collect(context.messages<Members>({ view: 'live', pageSize: PAGE }))

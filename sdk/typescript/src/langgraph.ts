@@ -23,7 +23,7 @@ import {
   type PendingWrite,
   type SerializerProtocol,
 } from '@langchain/langgraph-checkpoint';
-import { QUESTION_PURGED, checksOf, clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit, type OwnNames } from './adapters.js';
+import { QUESTION_PURGED, beginTurn, checksOf, clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit, type OwnNames } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { hasOwner, requireOwner } from './context.js';
 import { replayMessages, unwrapSnapshot, type DeltaHistory } from './langgraph-delta.js';
@@ -215,6 +215,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     const threadId: string | undefined = config.configurable?.thread_id;
     if (threadId === undefined) return undefined;
+    beginTurn(this.client, this.contextId(threadId));
     return this.read(threadId, config, async reader =>
       this.load(reader, threadId, await reader.findAny(namespaceOf(config), getCheckpointId(config))),
     );

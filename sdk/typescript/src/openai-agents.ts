@@ -7,7 +7,7 @@
  * A session is the context with its id, and each item a message.
  */
 import type { AgentInputItem, CallModelInputFilter, Session } from '@openai/agents';
-import { append, asBegunWork, batches, canonical, claim, clientOf, collect, found, mayRead, readWindow, settingsFor, sha256, warnOverBudget } from './adapters.js';
+import { append, asBegunWork, batches, beginTurn, canonical, claim, clientOf, collect, found, mayRead, readWindow, settingsFor, sha256, warnOverBudget } from './adapters.js';
 import type { AdapterOptions, Limit, OwnNames, OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
@@ -83,6 +83,7 @@ export class FastpacaSession implements Session {
   async getItems(limit?: number): Promise<AgentInputItem[]> {
     const { budgetTokens } = this.options;
     const context = await this.context();
+    beginTurn(this.client, this.id);
     if (limit === undefined && budgetTokens !== undefined) {
       const { plain, forModel } = await this.windows(budgetTokens);
       this.run = Run.begin(context, forModel);

@@ -150,7 +150,9 @@ export class Transport {
   ): Promise<T> {
     const request = this.prepare(method, path, options);
     try {
-      return await this.retry(request, options, read);
+      const value = await this.retry(request, options, read);
+      this.classifier.note(method, request.target);
+      return value;
     } finally {
       // A purge that has failed may have taken effect, too.
       if (method.toUpperCase() === 'POST' && PURGE_PATH.test(path)) this.windows.purge();

@@ -1,25 +1,40 @@
 /** Classifies requests for the queue of an overloaded client. All clients share the cases in client/testdata/work.json. */
+import { OpenTurns } from './turns.js';
 
 /** The part of a request that decides its place in the queue. */
 export interface Work {
   /** Begun work stores the output of a model or a tool, which is already paid for. */
   begun: boolean;
+  /** Begun work for a turn of this client. Other replies may be copies, as in a bulk load. */
+  own: boolean;
   /** The escaped id of the conversation if the request writes messages, and otherwise empty. */
   context: string;
   /** It writes messages, and reads no window. */
   plain: boolean;
-  /** Begun work that is a plain write of several messages, as in a bulk load. */
-  batch: boolean;
 }
 
 /** The method and path of a request that writes messages. */
 const MESSAGE_WRITE = /^POST \/contexts\/[^/]+\/(messages|messages\/upsert|steps|rewrite)$|^PUT \/contexts\/[^/]+\/messages\/[^/]+$/;
+/** The method and target of a request that reads a window. */
+const WINDOW_READ = /^GET \/contexts\/[^/?]+\/context(\?|$)|[?&]window=true(&|$)/;
 /** The role of an assistant or a tool, or the type of such an item without a role. */
 const OUTPUT_ROLE = /^(assistant|model|ai|gpt|bot|chatbot|agent|tool|tool_?result|function|ipython|reasoning|\w+_call|\w+_output)(Message(Chunk)?)?$/i;
 
 export class Classifier {
   /** The number of running tasks of `asBegunWork`, by escaped id. */
   private readonly tasks = new Map<string, number>();
+  private readonly turns = new OpenTurns();
+
+  /** Remembers the conversation of a successful request, if that has read a window. */
+  note(method: string, target: string): void {
+    const context = contextOf(target);
+    if (context && WINDOW_READ.test(`${method.toUpperCase()} ${target}`)) this.turns.add(context);
+  }
+
+  /** Is for an adapter whose framework reads the history in place of a window. */
+  beginTurn(id: string): void {
+    this.turns.add(encodeURIComponent(id));
+  }
 
   /**
    * Makes all calls to a conversation begun work while `task` runs. Storing a reply may take calls
@@ -40,18 +55,21 @@ export class Classifier {
   /** `target` is the path below /v1, with its query. */
   workOf(method: string, target: string, json = 'null'): Work {
     const [path = '', rawQuery] = target.split('?');
-    const context = /^\/contexts\/([^/]+)/.exec(path)?.[1] ?? '';
-    const begun = this.tasks.has(context);
-    if (!MESSAGE_WRITE.test(`${method.toUpperCase()} ${path}`)) return { begun, context: '', plain: false, batch: false };
+    const context = contextOf(target);
+    const inTask = this.tasks.has(context);
+    const hasTurn = this.turns.has(context);
+    if (!MESSAGE_WRITE.test(`${method.toUpperCase()} ${path}`)) return { begun: inTask, own: inTask && hasTurn, context: '', plain: false };
     const query = new URLSearchParams(rawQuery);
     const isCopy = query.get('import') === 'true'; // the other store still has its replies
     const body: unknown = isCopy ? null : JSON.parse(json);
-    const isOutput = endsInOutput(body);
-    const plain = query.get('window') !== 'true';
-    const messages = fieldOf(body, 'message', 'messages');
-    const hasSeveral = Array.isArray(messages) && messages.length > 1;
-    return { begun: begun || isOutput, context, plain, batch: isOutput && plain && hasSeveral };
+    const begun = inTask || endsInOutput(body);
+    return { begun, own: begun && hasTurn, context, plain: query.get('window') !== 'true' };
   }
+}
+
+/** Returns the escaped id of the conversation that a path names, or ''. */
+function contextOf(target: string): string {
+  return /^\/contexts\/([^/?]+)/.exec(target)?.[1] ?? '';
 }
 
 /** Reports whether the last message of a write is an assistant's or a tool's. */

@@ -8,6 +8,7 @@ from typing import Literal, NamedTuple
 
 from ._context import AsyncContext
 from ._json import encode
+from ._transport import Transport
 from .errors import FastpacaError
 from .types import Format, Message, Settings, Window
 
@@ -40,6 +41,16 @@ def settings_for(budget_tokens: int | None, given: Settings | None) -> Settings:
     if budget_tokens is None:
         return given or {}
     return {"token_budget": budget_tokens, "policy": {"strategy": "budget"}, **(given or {})}
+
+
+def begin_turn(context: object) -> None:
+    """Says that a framework reads the history for a model call.
+
+    Its reply is then this client's own, as after the read of a window.
+    """
+    transport = getattr(context, "_transport", None)
+    if isinstance(context, AsyncContext) and isinstance(transport, Transport):  # not for a mock
+        transport.turns.begin(context.id)
 
 
 async def window_of(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import OrderedDict
 from dataclasses import dataclass
 from time import monotonic
@@ -22,11 +23,14 @@ BEGUN_FAIR_WAIT = 15.0
 MAX_BACKLOG = 1_000
 #: After so many places for begun work, another call gets one, so that a bulk load starves no turn.
 BEGUN_RUN = 3
-#: Replaces BEGUN_RUN once begun work has waited over URGENT_WAIT. An agent's turn leads to a dozen
-#: writes, so the larger share would begin more turns than can finish. Batches do not count: their
-#: backlog is a bulk load, which fewer turns would not shorten.
+#: Replaces BEGUN_RUN once the client's own replies have waited over URGENT_WAIT. An agent's turn
+#: leads to a dozen writes, so the larger share would begin more turns than can finish. Other
+#: replies do not count: their backlog may be a bulk load, which fewer turns would not shorten.
 URGENT_RUN = 31
 URGENT_WAIT = 5.0
+#: A client that has held no turn or read for so long only appends. It cannot tell its own replies,
+#: and has no turn to starve, so all of them count.
+APPENDS_ONLY_AFTER = 30.0
 #: After so many places for a backlog of fresh calls, a retry that waited over FAIR_WAIT gets one.
 FRESH_RUN = 3
 
@@ -66,26 +70,29 @@ class HeldCalls:
     """The lock of its Throttle protects it."""
 
     def __init__(self) -> None:
-        self._begun = _Lane()
-        self._batches = _Lane()
+        self._own = _Lane()  # this and the next have begun work
+        self._others = _Lane()
         self._fresh = _Lane()
         self._rejected = _Lane()
         self._appends: dict[str, _Lane] = {}  # the plain appends of all lanes, by context
         self._added = 0
         self._run = 0  # places that begun work has got since another call got one
         self._passed = 0  # places that fresh calls have got while a retry was due
-        self._batch_is_next = False
+        self._read_at = -math.inf  # when the last turn or read was held
+        self._other_is_next = False
 
     def __len__(self) -> int:
-        return len(self._begun) + len(self._batches) + len(self._fresh) + len(self._rejected)
+        return len(self._own) + len(self._others) + len(self._fresh) + len(self._rejected)
 
     def add(self, work: Work, past: Attempts, sleeper: Sleeper) -> HeldCall | None:
         """Returns None if too many calls are waiting."""
+        if not work.begun and not work.plain:
+            self._read_at = monotonic()
         lane = self._fresh
-        if work.batch:
-            lane = self._batches
+        if work.own:
+            lane = self._own
         elif work.begun:
-            lane = self._begun
+            lane = self._others
         elif past.rejected:
             lane = self._rejected
         elif not past.sent and len(lane) >= MAX_BACKLOG and lane.has_waited(FAIR_WAIT):
@@ -122,21 +129,27 @@ class HeldCalls:
         return call
 
     def _choose(self, crowded: bool) -> HeldCall:
-        begun = len(self._begun) + len(self._batches)
+        begun = len(self._own) + len(self._others)
         if begun == len(self):
             return self._choose_begun()
-        longest_run = URGENT_RUN if self._begun.has_waited(URGENT_WAIT) else BEGUN_RUN
+        longest_run = URGENT_RUN if self._is_urgent() else BEGUN_RUN
         if begun and self._run < longest_run:
             self._run += 1
             return self._choose_begun()
         self._run = 0
         return self._choose_other(crowded)
 
+    def _is_urgent(self) -> bool:
+        if self._own.has_waited(URGENT_WAIT):
+            return True
+        only_appends = monotonic() - self._read_at > APPENDS_ONLY_AFTER
+        return only_appends and self._others.has_waited(URGENT_WAIT)
+
     def _choose_begun(self) -> HeldCall:
         """Alternates between the two lanes, so that a bulk load buries no reply."""
-        is_batch = not self._begun or (self._batch_is_next and bool(self._batches))
-        self._batch_is_next = not is_batch
-        lane = self._batches if is_batch else self._begun
+        is_other = not self._own or (self._other_is_next and bool(self._others))
+        self._other_is_next = not is_other
+        lane = self._others if is_other else self._own
         return lane.next_call(BEGUN_FAIR_WAIT)
 
     def _choose_other(self, crowded: bool) -> HeldCall:

@@ -31,6 +31,7 @@ from ._response import (
     unexpected,
 )
 from ._throttle import Throttles
+from ._turns import OpenTurns
 from ._version import VERSION
 from ._warnings import Warnings
 from ._windows import CACHE_BYTES, WindowCache
@@ -103,6 +104,7 @@ class Transport:
         self.warnings = Warnings()
         self.checks = Checks(self.warnings)
         self.windows = WindowCache(cache_bytes)
+        self.turns = OpenTurns()
         self._preferred = preferred_of(nodes)
         self._probes = Probes(pool)
         self._throttles = Throttles(pool.network)
@@ -173,8 +175,9 @@ class Transport:
         overload_pause = OVERLOAD_PAUSE_FIRST
         throttle = self._throttles.current()
         past = Attempts(size=len(request.body))
+        classify = functools.partial(work_of, request, self.turns)
         while True:
-            if not await throttle.enter(deadline.left(), lambda: work_of(request), past):
+            if not await throttle.enter(deadline.left(), classify, past):
                 error = FastpacaError(503, "overloaded", HELD_BACK)
                 error.repeated = repeated
                 raise error
@@ -186,6 +189,7 @@ class Transport:
             try:
                 value = await self._attempt(self.nodes[at], request, deadline, accept, probe)
                 throttle.note_success(past)
+                self.turns.note(request)
                 return value
             except _Retryable as failed:
                 error, wait = failed.error, failed.wait

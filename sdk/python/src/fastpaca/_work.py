@@ -13,6 +13,7 @@ from contextvars import ContextVar
 from typing import NamedTuple
 
 from ._request import Request
+from ._turns import OpenTurns, split_context_path
 
 #: The method and path of a request that writes messages.
 _MESSAGE_WRITE = re.compile(
@@ -38,8 +39,8 @@ class Work(NamedTuple):
     context: str = ""
     #: It writes messages, and reads no window.
     plain: bool = False
-    #: Begun work that is a plain write of several messages, as in a bulk load.
-    batch: bool = False
+    #: Begun work for a turn of this client. Other replies may be copies, as in a bulk load.
+    own: bool = False
 
 
 @contextmanager
@@ -57,18 +58,18 @@ def begun_work() -> Iterator[None]:
             _is_begun.reset(token)
 
 
-def work_of(request: Request) -> Work:
+def work_of(request: Request, turns: OpenTurns) -> Work:
     path, _, query = request.path.partition("?")
+    context, _ = split_context_path(path)
+    begun = _is_begun.get()
     if not _MESSAGE_WRITE.fullmatch(f"{request.method.upper()} {path}"):
-        return Work(_is_begun.get())
+        return Work(begun, own=begun and context in turns)
     params = query.split("&")
     is_copy = "import=true" in params  # the other store still has its replies
     body = None if is_copy else json.loads(request.body or b"null")
-    messages = _field(body, "message", "messages")
-    is_output = _ends_in_output(messages)
+    begun = begun or _ends_in_output(_field(body, "message", "messages"))
     plain = "window=true" not in params
-    batch = is_output and plain and isinstance(messages, list) and len(messages) > 1
-    return Work(_is_begun.get() or is_output, path.split("/")[3], plain, batch)
+    return Work(begun, context, plain, own=begun and context in turns)
 
 
 def _ends_in_output(messages: object) -> bool:

@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 from ._adapters import BATCH as BATCH
-from ._adapters import batches, settings_for, warn_over_budget, window_of
+from ._adapters import batches, begin_turn, settings_for, warn_over_budget, window_of
 from ._agents_calls import restore_open_steps, with_open_steps
 from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
@@ -85,6 +85,7 @@ class FastpacaSession:
         A `limit` reads the history regardless of the budget, unless it is that of
         `session_settings`, which the runner passes on every run. Then both apply.
         """
+        begin_turn(self.context)
         configured = getattr(self.session_settings, "limit", None)
         limit = configured if limit is None else limit
         if limit == 0:

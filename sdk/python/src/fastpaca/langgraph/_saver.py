@@ -28,7 +28,7 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from .._adapters import QUESTION_PURGED, Limit, settings_for
+from .._adapters import QUESTION_PURGED, Limit, begin_turn, settings_for
 from .._client import AsyncClient
 from .._owner import has_owner, stored_owner
 from .._sync import Client
@@ -120,6 +120,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         """Returns the checkpoint that the config names, or the latest one."""
         thread_id, namespace, checkpoint = _place(config)
         thread = self._thread(thread_id)
+        begin_turn(getattr(thread.context, "_core", None))
         with thread.locked(self._owner_of(config)):
             try:
                 reader, was_stale = thread.reader(self.serde)
