@@ -172,8 +172,9 @@ func (c *Client) checkWrite(opts *WriteOptions, isUpsert bool) {
 }
 
 func (c *Client) checkRemoval(opts *WriteOptions) {
-	if opts.Create != nil || opts.Record != nil || opts.SkipSameID {
-		c.warnDropped("WriteOptions", "RemoveMessage uses only Key and IfVersion; check an owner with Get")
+	dropsCreate := opts.Create != nil && !opts.Create.namesOwner()
+	if dropsCreate || opts.Record != nil || opts.SkipSameID {
+		c.warnDropped("WriteOptions", "RemoveMessage uses only Key, IfVersion and the Owner in Create")
 	}
 }
 

@@ -112,7 +112,7 @@ func (c *Conversation) Rewrite(ctx context.Context, from Ref, messages any, opts
 }
 
 // RemoveMessage takes a message out of the conversation and its window. The log keeps it. opts may
-// be nil.
+// be nil. With an Owner in opts.Create, it fails with ErrNotFound for another user's conversation.
 func (c *Conversation) RemoveMessage(ctx context.Context, message Ref, opts *WriteOptions) (*Written, error) {
 	path, query := c.message(message, "")
 	if opts != nil && opts.IfVersion != nil {
@@ -122,6 +122,11 @@ func (c *Conversation) RemoveMessage(ctx context.Context, message Ref, opts *Wri
 	if opts != nil {
 		c.client.checkRemoval(opts)
 		r.Key = opts.Key
+	}
+	if opts != nil && opts.Create.namesOwner() {
+		if err := c.rejectOtherOwner(ctx, opts.Create.Owner); err != nil {
+			return nil, err
+		}
 	}
 	response, err := c.sendWrite(ctx, r)
 	return response.written(), err

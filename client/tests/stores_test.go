@@ -32,6 +32,8 @@ func TestOneNode(t *testing.T) {
 	t.Run("create with a write", s.testCreateWithWrite)
 	t.Run("get", s.testGet)
 	t.Run("owner", s.testOwner)
+	t.Run("another owner", s.testAnotherOwner)
+	t.Run("owner of a removal", s.testOwnerOfRemoval)
 	t.Run("bad owner", s.testBadOwner)
 	t.Run("dropped options", s.testDroppedOptions)
 	t.Run("events", s.testEvents)

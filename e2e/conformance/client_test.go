@@ -43,13 +43,16 @@ func TestClientTrouble(t *testing.T) {
 	require.Equal(t, allAsExpected, node(t, installClient(t), nil, "client/trouble.js"))
 }
 
-// TestClientChecks calls every method with a misspelled option, and with a missing user.
+// TestClientChecks calls every method with a misspelled option, with a missing user, and with another user.
 func TestClientChecks(t *testing.T) {
 	dir, server := installClient(t), script.NewServer(t)
 	require.NoError(t, server.Start(map[string]string{"FASTPACA_API_KEY": "secret", "FASTPACA_TOKEN_SECRET": strings.Repeat("s", 40)}))
 	node(t, dir, server.Env(), "client/checks.test.js")
 	node(t, dir, server.Env(), "client/adapter-checks.test.js")
 	node(t, dir, server.Env(), "client/doubles.test.js")
+	cases, err := filepath.Abs("../../client/testdata")
+	require.NoError(t, err)
+	node(t, dir, append(server.Env(), "CASES="+cases), "client/owners.test.js")
 }
 
 // TestClientQueue runs the shared cases of the queue, and has each adapter store a reply.

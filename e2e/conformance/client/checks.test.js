@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Context, Draft, FastpacaClient, createClient } from '@fastpaca/fastpaca';
+import { HERE, argumentsOf } from './methods.js';
 
 const baseUrl = process.env.FASTPACA_URL;
 const message = { id: 'm', role: 'user', content: 'salary' };
@@ -13,25 +14,9 @@ function watched(config) {
   return { warnings, client: createClient({ baseUrl, apiKey: 'secret', onWarning: text => warnings.push(text), ...config }) };
 }
 
-/** Marks an argument that holds options or settings. */
-const HERE = Symbol('options');
-const ARGUMENTS = {
-  client: {
-    context: ['c', HERE, HERE], conversation: ['c', HERE], get: ['c', owner, HERE], getOrCreate: ['c', HERE, HERE], deleteContext: ['c', HERE],
-    contexts: [HERE], events: [HERE], search: ['q', HERE], purgeContexts: [{ owner }, HERE], previewPurge: [{ owner }, HERE],
-    purgeReceipt: ['p', HERE], createToken: [HERE], revokeToken: [{ id: 't' }, HERE], cluster: [HERE], drain: ['n', HERE], undrain: ['n', HERE],
-    promote: [HERE], promoteWith: [HERE], request: ['POST', '/purges', HERE], open: ['DELETE', '/contexts/c', HERE],
-  },
-  chat: {
-    info: [HERE], create: [HERE, HERE], getOrCreate: [HERE, HERE], update: [HERE, HERE], updateMetadata: [{}, HERE], append: [message, HERE],
-    turn: [message, HERE], window: [HERE], context: [HERE], compact: [[], HERE], claimSummary: [HERE], summarize: [[], HERE],
-    reportUsage: [HERE, HERE], getTail: [HERE], messages: [HERE], page: [HERE], versions: ['m', HERE], message: ['m', HERE],
-    putMessage: ['m', message, HERE], upsert: [[], HERE], upsertAndRead: [[], HERE], rewrite: [1, [], HERE], remove: [1, HERE],
-    purgeMessage: [1, HERE], purgeSummary: [HERE], fork: ['f', HERE], delete: [HERE], restore: [HERE], purge: [HERE], erasure: [HERE],
-    draft: [HERE], draftState: ['k', HERE], stopDraft: ['k', HERE], events: [HERE],
-  },
-  draft: { end: [message, HERE], discard: [HERE] },
-};
+const ARGUMENTS = argumentsOf('c', owner);
+/** These honor an owner. */
+const ERASING = /^(delete|purge(?!Receipt)|previewPurge|compact|rewrite|remove)/;
 const DESTRUCTIVE = /^(delete|purge(?!Receipt)|revoke|drain|promote|compact|rewrite|remove|stop|discard|request|open)/;
 
 test('the table has every method', () => {
@@ -89,7 +74,7 @@ for (const [kind, methods] of Object.entries(ARGUMENTS)) {
         const isFilter = kind === 'client' && /^(contexts|events|search|createToken)$/.test(method);
         const hasOwner = isFilter || (/^(create|getOrCreate)$/.test(method) && at === args.indexOf(HERE));
         const noUser = await call({ owner: { org: 'o', user: undefined } });
-        if (hasOwner) assert.match(noUser.failure, /owner needs a value/);
+        if (hasOwner || ERASING.test(method)) assert.match(noUser.failure, /owner needs a value/);
         else warnsOnce(noUser, /"owner"/);
 
         const noOwner = await call({ owner: undefined });
@@ -115,7 +100,7 @@ test('a warning names the remedy', async () => {
     ['chat', 'window', [{ budget: 1 }], /write "budgetTokens"/],
     ['chat', 'purge', [{ ifVersoin: 1 }], /write "ifVersion"/],
     ['chat', 'turn', [message, { create: true, context: { ttl_seconds: 1 } }], /write "ttlSeconds"/],
-    ['chat', 'upsert', [[], { create: true, context: { owner } }], /getOrCreate/],
+    ['chat', 'window', [{ owner }], /getOrCreate/],
     ['chat', 'append', [[message], { tokenCount: 1 }], /"token_count"/],
     ['client', 'contexts', [{ limit: 1 }], /write "pageSize"/],
     ['client', 'contexts', [{ userId: 'u7' }], /write "owner"/],
@@ -194,21 +179,21 @@ test('the result of info is valid as settings, except for its TTL', async () => 
   warnsOnce({ warnings }, /write "ttlSeconds"/);
 });
 
-test('a write warns of the owner in its settings only if it drops it', async () => {
+test('a write stores the owner in its settings', async () => {
   const options = { create: true, context: { owner } };
-  for (const [write, stores] of [
-    [chat => chat.append(message, options), true],
-    [chat => chat.turn(message, options), true],
-    [chat => chat.draft().end(message, options), true],
-    [chat => chat.putMessage('m', message, options), false],
-    [chat => chat.upsert([message], options), false],
-    [chat => chat.upsertAndRead([message], options), false],
-    [chat => chat.rewrite(1, [message], options), false],
+  for (const write of [
+    chat => chat.append(message, options),
+    chat => chat.turn(message, options),
+    chat => chat.draft().end(message, options),
+    chat => chat.putMessage('m', message, options),
+    chat => chat.upsert([message], options),
+    chat => chat.upsertAndRead([message], options),
+    chat => chat.rewrite(1, [message], options),
   ]) {
     const { client, warnings } = watched();
     const chat = client.conversation(crypto.randomUUID());
     await write(chat);
     const { metadata } = await chat.info();
-    assert.deepEqual([metadata, warnings.length], stores ? [owner, 0] : [{}, 1], String(write));
+    assert.deepEqual([metadata, warnings.length], [owner, 0], String(write));
   }
 });

@@ -3,21 +3,62 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HumanMessage } from '@langchain/core/messages';
 import { emptyCheckpoint } from '@langchain/langgraph-checkpoint';
+import { createClient } from '@fastpaca/fastpaca';
+import * as ai from '@fastpaca/fastpaca/ai';
 import { FastpacaSessionStore } from '@fastpaca/fastpaca/claude';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
-import { all, chatGraph, client } from '../langgraph/rig.js';
+import { all, baseUrl, chatGraph, client } from '../langgraph/rig.js';
 
 const item = { role: 'user', content: 'Hi' };
-const sharedSaver = new FastpacaSaver({ client, prefix: '', owner: config => config.configurable.owner });
+const say = id => ({ id, role: 'user', parts: [{ type: 'text', text: 'Hi' }] });
+const noReply = () => ReadableStream.from([]);
+const sharedSavers = {
+  owner: new FastpacaSaver({ client, prefix: '', owner: config => config.configurable.owner }),
+  context: new FastpacaSaver({ client, prefix: '', context: (_, config) => config.configurable.context }),
+};
 
-/** Each returns the calls of an adapter for a chat. The first one creates it. */
+/** Throws the error that a browser would get. */
+async function bodyOf(pending) {
+  const response = await pending;
+  if (!response.ok) throw { code: (await response.json()).error };
+  return response.text();
+}
+
+function callsOfSaver(saver, id, more) {
+  const config = { configurable: { thread_id: id, ...more } };
+  return [
+    () => chatGraph(saver).invoke({ messages: 'Hi' }, config),
+    () => chatGraph(saver).updateState(config, { messages: 'Hi' }),
+    () => saver.getTuple(config),
+    () => all(saver.list(config)),
+    () => saver.getDeltaChannelHistory({ config, channels: ['messages'] }),
+    () => saver.window([new HumanMessage('Hi')], config),
+    () => saver.preModelHook()({ messages: [new HumanMessage('Hi')] }, config),
+    () => saver.put(config, emptyCheckpoint(), {}, {}),
+    () => saver.putWrites({ configurable: { ...config.configurable, checkpoint_id: 'c' } }, [['a', 1]], 'task'),
+    () => saver.deleteThread(id, config),
+  ];
+}
+
+/** Each returns the calls of an adapter for a chat. The first one creates it. `options` name the owner. */
 const adapters = {
-  FastpacaSession(sessionId, owner) {
-    const session = new FastpacaSession({ client, sessionId, owner, budgetTokens: 1000 });
+  ai(id, options) {
+    const shared = { client, includeSystem: false, ...options };
+    return [
+      () => bodyOf(ai.answerChat({ id, message: say('a') }, noReply, shared)),
+      () => ai.loadChat(id, shared),
+      () => ai.saveChat({ id, messages: [say('b')] }, { ...shared, replace: true }),
+      () => bodyOf(ai.resumeChat(id, shared)),
+      () => bodyOf(ai.stopChat(id, shared)),
+    ];
+  },
+  FastpacaSession(sessionId, options) {
+    const session = new FastpacaSession({ client, sessionId, budgetTokens: 1000, ...options });
     return [
       () => session.addItems([item]),
       () => session.windowFilter({ modelData: { input: [item] } }),
+      () => session.runOptions().callModelInputFilter({ modelData: { input: [item] } }),
       () => session.getItems(),
       () => session.getItems(1),
       () => session.replaceHistoryWithCompaction([item]),
@@ -26,50 +67,100 @@ const adapters = {
       () => session.clearSession(),
     ];
   },
-  FastpacaChatMessageHistory(sessionId, owner) {
-    const history = new FastpacaChatMessageHistory({ client, sessionId, owner });
-    return [() => history.addUserMessage('Hi'), () => history.getMessages(), () => history.clear()];
+  FastpacaChatMessageHistory(sessionId, options) {
+    const history = new FastpacaChatMessageHistory({ client, sessionId, ...options });
+    return [() => history.addMessage(new HumanMessage('Hi')), () => history.addMessages([new HumanMessage('Hi')]), () => history.getMessages(), () => history.clear()];
   },
-  FastpacaSaver(id, owner) {
-    const config = { configurable: { thread_id: id, owner } };
-    return [
-      () => chatGraph(sharedSaver).invoke({ messages: 'Hi' }, config),
-      () => chatGraph(sharedSaver).updateState(config, { messages: 'Hi' }),
-      () => all(chatGraph(sharedSaver).getStateHistory(config)),
-      () => sharedSaver.window([new HumanMessage('Hi')], config),
-      () => sharedSaver.put(config, emptyCheckpoint(), {}, {}),
-      () => sharedSaver.putWrites({ configurable: { ...config.configurable, checkpoint_id: 'c' } }, [['a', 1]], 'task'),
-      () => sharedSaver.deleteThread(id, config),
-    ];
-  },
-  FastpacaSessionStore(prefix, owner) {
-    const store = new FastpacaSessionStore({ client, prefix, owner });
+  FastpacaSaver: (id, options) => callsOfSaver(new FastpacaSaver({ client, prefix: '', ...options }), id),
+  'FastpacaSaver with functions': (id, options) => callsOfSaver(options.owner ? sharedSavers.owner : sharedSavers.context, id, options),
+  FastpacaSessionStore(prefix, options) {
+    const store = new FastpacaSessionStore({ client, prefix, ...options });
     const key = { projectKey: 'p', sessionId: 's' };
     return [() => store.append(key, [{ type: 'user', message: item }]), () => store.load(key), () => store.delete(key)];
   },
 };
 
+const mergeMetadata = { user: 'another' };
+const PLACES = {
+  owner: owner => ({ owner, context: { mergeMetadata } }),
+  context: owner => ({ context: { owner, mergeMetadata } }),
+};
+
+test('the table has every method', () => {
+  // These are private, read no chat, wrap a hook of the table, or are the lists below.
+  const others = `constructor getSessionId contextId agentOptions middleware listSessions listSessionSummaries listSubkeys
+    windows window live select withoutStandIns isDone newest mayRead claim context call
+    middlewareWithin load read show settings owner requiredOwner thread threadIds write summary entries contexts`.split(/\s+/);
+  const classes = { FastpacaSession, FastpacaChatMessageHistory, FastpacaSaver, FastpacaSessionStore };
+  const methods = Object.entries(classes).map(([name, { prototype }]) => [name, Object.getOwnPropertyNames(prototype)]);
+  for (const [name, names] of [['ai', Object.keys(ai)], ...methods]) {
+    const source = adapters[name]('id', {}).join();
+    assert.deepEqual(names.filter(method => !others.includes(method) && !source.includes(`.${method}(`)), [], name);
+  }
+});
+
 for (const [name, callsOf] of Object.entries(adapters)) {
-  test(name, async () => {
+  for (const [where, place] of Object.entries(PLACES)) {
+    test(`${name}, ${where}`, async () => {
+      const id = crypto.randomUUID();
+      const own = callsOf(id, place({ user: 'u7' }));
+      await own[0]();
+      const [{ id: created, metadata, version }] = await all(client.contexts({ prefix: id }));
+      assert.equal(metadata.user, 'u7');
+      for (const call of callsOf(id, place({ user: 'u8' }))) await assert.rejects(call, { code: 'context_not_found' }, String(call));
+      for (const owner of [{}, { user: undefined }]) await assert.rejects(async () => callsOf(id, { owner })[1](), TypeError);
+      assert.equal((await client.conversation(created).info()).version, version);
+      for (const call of own) await call();
+    });
+  }
+
+  if (name.endsWith('functions')) continue; // those savers have no client that records warnings
+  test(`${name} warns of a chat without the owner in its context`, async () => {
     const id = crypto.randomUUID();
-    const own = callsOf(id, { user: 'u7' });
-    await own[0]();
-    const [{ id: created, metadata, version }] = await all(client.contexts({ prefix: id }));
-    assert.equal(metadata.user, 'u7');
-    for (const call of callsOf(id, { user: 'u8' })) await assert.rejects(call, { code: 'context_not_found' }, String(call));
-    for (const owner of [{}, { user: undefined }]) await assert.rejects(async () => callsOf(id, owner)[1](), TypeError);
-    assert.equal((await client.conversation(created).info()).version, version);
-    for (const call of own) await call();
+    const warnings = [];
+    const watched = createClient({ baseUrl, onWarning: text => warnings.push(text) });
+    await callsOf(id, {})[0]();
+    for (const call of callsOf(id, { client: watched, context: { owner: { user: 'u7' } } })) await call();
+    assert.deepEqual(new Set(warnings.map(text => text.includes('lacks "user"'))), new Set([true]));
   });
 }
 
+test('a function for the settings may expect the config of a run', async () => {
+  const saver = new FastpacaSaver({ client, context: (_, config) => ({ owner: { user: config.configurable.login.id } }) });
+  const thread_id = crypto.randomUUID();
+  await chatGraph(saver).invoke({ messages: 'Hi' }, { configurable: { thread_id, login: { id: 'u7' } } });
+  await assert.rejects(saver.deleteThread(thread_id, { dryRun: true }), /has sent nothing/);
+  await assert.rejects(saver.deleteThread(thread_id, { owner: { user: 'u8' } }), { code: 'context_not_found' });
+  assert.ok(await saver.getTuple({ configurable: { thread_id } }));
+  await saver.deleteThread(thread_id);
+  assert.equal(await saver.getTuple({ configurable: { thread_id } }), undefined);
+});
+
+test('a browser gets no route or advice for a deleted chat', async () => {
+  const id = crypto.randomUUID();
+  const errors = [];
+  const options = { client, owner: { user: 'u7' }, onError: error => errors.push(error.message) };
+  await ai.saveChat({ id, messages: [say('a')] }, options);
+  await client.deleteContext(id);
+  for (const request of [{ message: say('b') }, { message: say('a'), trigger: 'regenerate-message' }]) {
+    const response = await ai.answerChat({ id, ...request }, noReply, options);
+    assert.deepEqual([response.status, await response.json()], [409, { error: 'context_tombstoned', message: 'this chat was deleted' }]);
+    assert.match(errors.pop(), /\/restore/);
+  }
+});
+
 test("lists have only the owner's chats", async () => {
   const [threads, sessions] = [crypto.randomUUID(), crypto.randomUUID()];
-  await adapters.FastpacaSaver(`${threads}1`, { user: 'u7' })[0]();
-  await adapters.FastpacaSessionStore(sessions, { user: 'u7' })[0]();
+  await adapters.FastpacaSaver(`${threads}1`, { owner: { user: 'u7' } })[0]();
+  await adapters.FastpacaSessionStore(sessions, { owner: { user: 'u7' } })[0]();
+  await new FastpacaSessionStore({ client, prefix: sessions, owner: { user: 'u7' } }).append({ projectKey: 'p', sessionId: 's', subpath: 'agent' }, [{ type: 'user', message: item }]);
   for (const [user, count] of [['u7', 1], ['u8', 0]]) {
-    const owner = { user };
-    assert.equal((await all(new FastpacaSaver({ client, prefix: threads, owner }).list({}, { limit: 1 }))).length, count);
-    assert.equal((await new FastpacaSessionStore({ client, prefix: sessions, owner }).listSessions('p')).length, count);
+    for (const place of Object.values(PLACES)) {
+      const options = place({ user });
+      const store = new FastpacaSessionStore({ client, prefix: sessions, ...options });
+      assert.equal((await all(new FastpacaSaver({ client, prefix: threads, ...options }).list({}, { limit: 1 }))).length, count);
+      assert.equal((await store.listSessions('p')).length, count);
+      assert.equal((await store.listSubkeys({ projectKey: 'p', sessionId: 's' })).length, count);
+    }
   }
 });

@@ -1,9 +1,10 @@
 /** Shared by the adapters for frameworks. */
 import { Checks } from './checks.js';
 import { FastpacaClient } from './client.js';
-import { checkOwner, requireOwner, type AppendOptions, type Context, type WindowOptions } from './context.js';
+import type { AppendOptions, Context, WindowOptions } from './context.js';
 import { FastpacaError } from './errors.js';
 import { CONFIG, type Names } from './option-names.js';
+import { Ownership, requireOwner, withOwnerFields } from './owner.js';
 import { Transport, environment, type FastpacaClientConfig } from './transport.js';
 import type { AppendBatchResponse, ContextConfig, ContextWindow, Owner, TurnRecord } from './types.js';
 
@@ -63,20 +64,32 @@ export interface OwnerOption {
   owner?: Owner;
 }
 
+/** Returns the owner that an adapter was given, as its option or in its `context`. */
+export function ownershipOf(method: string, client: FastpacaClient, { owner, context }: OwnerOption & { context?: ContextConfig }): Ownership | undefined {
+  return Ownership.of(owner, context, checksOf(client).warner(method));
+}
+
 /** Fails for another user's conversation. Returns false if the check has found that there is none. */
-export async function mayRead(context: Context, owner: Owner | undefined): Promise<boolean> {
-  if (owner === undefined) return true;
-  requireOwner(owner);
+export async function mayRead(context: Context, ownership: Ownership | undefined): Promise<boolean> {
+  if (!ownership) return true;
+  if (ownership.required !== undefined) requireOwner(ownership.required);
   const info = await found(context.info());
-  if (info) checkOwner(info, owner);
+  if (info) ownership.check(info);
   return info !== undefined;
 }
 
 /** Fails for another user's conversation. Returns the settings for a write that may create it. */
-export async function claim(context: Context, owner: Owner | undefined, config: ContextConfig | undefined): Promise<ContextConfig | undefined> {
-  if (owner === undefined) return config;
-  await context.getOrCreate({ ...config, owner });
-  return { ...config, metadata: { ...config?.metadata, ...owner } };
+export async function claim(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<ContextConfig | undefined> {
+  if (!ownership) return config;
+  const settings = withOwnerFields(config, ownership.fields);
+  ownership.checkStated(await context.getOrCreate({ ...settings, owner: ownership.required }));
+  return settings;
+}
+
+/** Creates the conversation unless it exists. Fails for another user's. */
+export async function ensure(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<void> {
+  if (ownership) await claim(context, ownership, config);
+  else await context.getOrCreate({ ...config, owner: undefined });
 }
 
 /** Returns what a call answers, or undefined where the conversation or message does not exist. */

@@ -9,19 +9,20 @@
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
 import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
-import { asBegunWork, beginTurn, checksOf, clientOf, found, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters.js';
+import { asBegunWork, beginTurn, checksOf, clientOf, found, ownershipOf, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
 import { hasContent, isStepStart, toReply } from './ai-messages.js';
 import { readingOf, rejectOversizedRecall } from './ai-recall.js';
+import { refusalOf } from './ai-refusal.js';
 import { save } from './ai-save.js';
 import { stopAndWait } from './ai-stop.js';
 import { follow, respond } from './ai-stream.js';
 import { Chat, open, refuse, type Turn } from './ai-turn.js';
 import { detachCutOff } from './ai-unfinished.js';
-import { rejectDryRun } from './checks.js';
-import { checkOwner, requireOwner } from './context.js';
+import { rejectDryRun, rejectPreview } from './checks.js';
 import { FastpacaError } from './errors.js';
+import { requireOwner, withOwnerFields } from './owner.js';
 import type { ContextConfig, Owner } from './types.js';
 
 export type { Answer, AnswerInput, Answerer, ModelArguments } from './ai-answer.js';
@@ -94,13 +95,18 @@ async function chatOf(method: string, id: string, options: ChatOptions, { active
   const client = clientOf(method, options, NAMES);
   const context = await client.context(id);
   const read = () => found(context.info());
-  const info = owner && (await (hasReply ? asBegunWork(context, read) : read()));
-  if (info) checkOwner(info, owner, { active });
+  const ownership = ownershipOf(method, client, options);
+  const info = ownership && (await (hasReply ? asBegunWork(context, read) : read()));
+  if (info) ownership.check(info, { active });
   return new Chat(client, context);
 }
 
-const creation = ({ owner, context, budgetTokens }: ChatOptions): ContextConfig | undefined =>
-  settingsFor(budgetTokens, owner ? { ...context, metadata: { ...context?.metadata, ...owner } } : context);
+/** Returns the settings of a new chat. `chatOf` has checked the owner, so the writes need not. */
+function creation(method: string, chat: Chat, options: ChatOptions): ContextConfig | undefined {
+  const { context, budgetTokens } = options;
+  const ownership = ownershipOf(method, chat.client, options);
+  return settingsFor(budgetTokens, ownership ? withOwnerFields(context, ownership.fields) : context);
+}
 
 const hidesSystem = ({ owner, includeSystem }: ChatOptions): boolean => !(includeSystem ?? owner === undefined);
 
@@ -134,7 +140,8 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   options: ChatOptions & { /** `messages` replace the whole chat. */ replace?: boolean } = {},
 ): Promise<void> {
   // Even without `replace`, a save removes the messages that the list lacks.
-  rejectDryRun('saveChat', { ...others, ...options });
+  rejectDryRun('saveChat', others);
+  rejectPreview('saveChat', options);
   const { replace } = options;
   const name = id ?? chatId;
   if (!name) throw new TypeError('saveChat needs the id of the chat: saveChat({ id, messages })');
@@ -145,7 +152,7 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   // Other fields are harmless: the first argument may be a whole request, or the event of `onFinish`.
   const misplaced = ['owner', 'replace'].filter(option => option in others && !(option in options));
   for (const option of misplaced) checksOf(chat.context).warn('saveChat', `ignores "${option}" in its first argument; pass it in the second`);
-  const write = () => save(chat, messages, { config: creation(options), replace, keepSystem });
+  const write = () => save(chat, messages, { config: creation('saveChat', chat, options), replace, keepSystem });
   await (hasReply ? asBegunWork(chat.context, write) : write());
 }
 
@@ -159,13 +166,13 @@ export async function answerChat<M extends UIMessage = UIMessage, T extends Tool
   options: AnswerOptions<T> = {},
 ): Promise<Response> {
   const reading = readingOf(options);
-  return orRefuse(async () => {
+  return orRefuse(options, async () => {
     const { id, message, again } = newest(request);
     // An edit or a regenerate removes the later messages.
     if (again) rejectDryRun('answerChat', options);
     const chat = await chatOf('answerChat', id, options);
     const removed = request.trigger === 'regenerate-message' ? await chat.seqsFrom(message.id) : undefined;
-    const opened = await open(chat, message, again, creation(options), reading);
+    const opened = await open(chat, message, again, creation('answerChat', chat, options), reading);
     if ('running' in opened) return (await follow(chat, opened.running)) ?? answerChat(request, answer, options);
     if ('answered' in opened) return respond(streamOf(toChunks(opened.answered)));
     await warnIfPageIsAhead(chat, request, opened.turn);
@@ -212,7 +219,7 @@ async function warnIfPageIsAhead(chat: Chat, { messages }: ChatRequest, { anchor
  * finished in the meantime, the page gets that.
  */
 export function resumeChat(id: string, options: ChatOptions & { seen?: string } = {}): Promise<Response> {
-  return orRefuse(async () => {
+  return orRefuse(options, async () => {
     const { seen } = options;
     const chat = await chatOf('resumeChat', id, options);
     const key = await chat.newestKey();
@@ -229,7 +236,7 @@ export function resumeChat(id: string, options: ChatOptions & { seen?: string } 
 
 /** Stops the answer that is being written, for a button. It waits up to 3 s until the partial reply is stored. */
 export function stopChat(id: string, options: ChatOptions = {}): Promise<Response> {
-  return orRefuse(async () => {
+  return orRefuse(options, async () => {
     rejectDryRun('stopChat', options);
     await stopAndWait(await chatOf('stopChat', id, options));
     return new Response(null, { status: 204 });
@@ -237,12 +244,12 @@ export function stopChat(id: string, options: ChatOptions = {}): Promise<Respons
 }
 
 /** Answers what the browser did wrong. Other errors are the application's. */
-async function orRefuse(handle: () => Promise<Response>): Promise<Response> {
+async function orRefuse(options: ChatOptions & Pick<AnswerOptions, 'onError'>, handle: () => Promise<Response>): Promise<Response> {
   try {
     return await handle();
   } catch (error) {
     rejectOversizedRecall(error);
     if (!(error instanceof FastpacaError) || ![400, 404, 409, 413, 422].includes(error.status)) throw error;
-    return Response.json({ error: error.code, message: error.message }, { status: error.status });
+    return refusalOf(error, options.onError ?? console.error);
   }
 }

@@ -3,7 +3,10 @@
  * literal. Most mistakes only warn, because programs share one object among methods, and have optional filters.
  */
 import { CONFIG, DESTRUCTIVE, OPTIONS, SETTINGS, type Method } from './option-names.js';
+import type { Warn } from './owner.js';
+import { isHonored, narrowFilter, rejectFlag, restrictionOf, withIfVersion } from './restrictions.js';
 import { fold, rightSpelling } from './spelling.js';
+import type { CallOptions } from './transport.js';
 import type { ContextConfig, OwnedConfig, Owner } from './types.js';
 
 type Fields = Record<string, any>;
@@ -14,8 +17,10 @@ interface Owned {
 }
 
 const EXAMPLE = "as in owner: { user: 'u7' }";
-/** The methods that store the `owner` of their settings. The writes among them create a chat with `getOrCreate`. */
-const STORES_OWNER: Method[] = ['create', 'getOrCreate', 'append', 'turn', 'end'];
+/** The methods that change the settings of an existing conversation. All others check and store the `owner` in theirs. */
+const IGNORES_OWNER: Method[] = ['context', 'update'];
+/** Matches the folded names, other than `dryRun`, that request a preview. */
+const PREVIEW = /^(is)?(dry(run)?|preview|simulate|simulation|pretend|whatif|noop)(only|mode)?$|^(check|count|list|test|validate)only$/;
 
 export class Checks {
   constructor(private readonly warnOnce: (topic: string, message: string) => void) {}
@@ -23,8 +28,9 @@ export class Checks {
   /** Warns of unknown options. Returns the others, so that a method which passes them on causes no second warning. */
   options<T>(method: Method, given: T): T {
     const names = OPTIONS[method];
-    if (DESTRUCTIVE.includes(method)) rejectDryRun(method, given, names);
-    const options = this.known(method, given, names);
+    if (DESTRUCTIVE.includes(method)) rejectPreview(method, given, names);
+    const known = this.known(method, given, names, name => isHonored(method, name, (given as Fields)[name]));
+    const options = withIfVersion(method, given, known);
     if (!('create' in names) || !isObject(options)) return options;
     const context = this.settings(method, options.context);
     return context === options.context ? options : { ...options, context };
@@ -32,7 +38,7 @@ export class Checks {
 
   /** Like `options`, for the settings of a conversation. */
   settings<T extends ContextConfig | undefined>(method: Method, given: T): T {
-    const names = STORES_OWNER.includes(method) ? { ...SETTINGS, owner: 1 } : SETTINGS;
+    const names = IGNORES_OWNER.includes(method) ? SETTINGS : { ...SETTINGS, owner: 1 };
     // The result of `info` is valid as settings. Its counters mean nothing here, but its `ttl_seconds` does.
     const isInfo = isObject(given) && 'last_seq' in given;
     const isCounter = (name: string) => isInfo && !rightSpelling(name, [...Object.keys(SETTINGS), 'owner']);
@@ -101,7 +107,8 @@ export class Checks {
   }
 
   /** Returns the filter of a purge, with the owner in its metadata. The server rejects every other mistake in it. */
-  purge(filter: Owned): object {
+  purge(method: Method, given: Owned, options: object | undefined): object {
+    const filter: Owned = narrowFilter(method, given, options);
     if (!isObject(filter) || !('owner' in filter)) return filter;
     const { owner: _, ...rest } = filter;
     // The owner's fields would hide this from the server.
@@ -109,6 +116,15 @@ export class Checks {
       throw new TypeError("metadata is empty; leave it out to purge all of the owner's conversations");
     }
     return { ...rest, metadata: withOwner(filter) };
+  }
+
+  /** Returns the check that must precede a call which erases in one conversation, if its options need one. */
+  restriction(method: string, options: CallOptions | undefined): ReturnType<typeof restrictionOf> {
+    return restrictionOf(method, options, this.warner(method));
+  }
+
+  warner(method: string): Warn {
+    return problem => this.warn(method, problem);
   }
 
   /** Reports a problem once for each method. */
@@ -120,8 +136,19 @@ export class Checks {
 
 /** Fails if the options request a dry run, in any spelling, that the method would ignore. */
 export function rejectDryRun(method: string, given: unknown, names: object = {}): void {
+  rejectIgnored(method, given, names, name => rightSpelling(name, ['dryRun']) !== undefined);
+}
+
+/** Is `rejectDryRun` for an argument that has only options, where other words for a preview count too. */
+export function rejectPreview(method: string, given: unknown, names: object = {}): void {
+  rejectFlag(method, given);
+  rejectDryRun(method, given, names);
+  rejectIgnored(method, given, names, name => PREVIEW.test(fold(name)));
+}
+
+function rejectIgnored(method: string, given: unknown, names: object, isPreview: (name: string) => boolean): void {
   if (!isObject(given)) return;
-  const ignored = Object.keys(given).find(name => given[name] && !(name in names) && rightSpelling(name, ['dryRun']));
+  const ignored = Object.keys(given).find(name => given[name] && !(name in names) && isPreview(name));
   if (ignored === undefined) return;
   const advice = 'dryRun' in names ? 'write "dryRun"' : 'only purgeContexts() and promoteWith() have a dry run';
   throw new TypeError(`${method}() has no option "${ignored}", and has sent nothing; ${advice}`);

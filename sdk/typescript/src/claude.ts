@@ -8,11 +8,11 @@
  * stands there as the API has it, so that the context's window and pages can show it. The rest of
  * the entry is in `metadata.claude`.
  */
-import { asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, settingsFor, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
+import { asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, ownershipOf, settingsFor, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
 import { join, split, type Chunked } from './claude-chunks.js';
 import type { FastpacaClient } from './client.js';
-import { hasOwner, requireOwner } from './context.js';
-import type { ContextConfig, ContextInfo, Owner } from './types.js';
+import { requireOwner, type Ownership } from './owner.js';
+import type { ContextConfig, ContextInfo } from './types.js';
 
 /** Names a transcript, as the SDK does. One with a subpath is that of a subagent. */
 export interface SessionKey {
@@ -65,7 +65,7 @@ export class FastpacaSessionStore {
   private readonly client: FastpacaClient;
   private readonly prefix: string;
   private readonly config: ContextConfig;
-  private readonly owner: Owner | undefined;
+  private readonly ownership: Ownership | undefined;
   /**
    * The ids of entries without a uuid whose append has failed: the SDK sends the same ones again.
    */
@@ -76,8 +76,8 @@ export class FastpacaSessionStore {
   constructor(options: FastpacaSessionStoreOptions = {}) {
     const { prefix = 'claude:', context = {}, owner } = options;
     if (owner !== undefined) requireOwner(owner);
-    this.owner = owner;
     this.client = clientOf('FastpacaSessionStore', options, NAMES);
+    this.ownership = ownershipOf('FastpacaSessionStore', this.client, options);
     this.prefix = prefix;
     this.config = settingsFor(undefined, context)!;
   }
@@ -99,7 +99,7 @@ export class FastpacaSessionStore {
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const id = await this.contextId(key);
     beginTurn(this.client, id);
-    if (!(await mayRead(this.client.conversation(id), this.owner))) return null;
+    if (!(await mayRead(this.client.conversation(id), this.ownership))) return null;
     const entries = await this.entries(id);
     return entries.length > 0 ? entries.map(toEntry) : null;
   }
@@ -135,7 +135,7 @@ export class FastpacaSessionStore {
     }
     for (const id of ids) {
       const context = this.client.conversation(id);
-      if (await mayRead(context, this.owner)) await found(context.purge());
+      if (await mayRead(context, this.ownership)) await found(context.purge());
     }
   }
 
@@ -164,7 +164,7 @@ export class FastpacaSessionStore {
     const metadata = { ...this.config.metadata, claude_project: projectKey, claude_session: sessionId, claude_subpath: subpath };
     // A transcript mirrors an agent that is already running, whatever its last entry is.
     await asBegunWork(context, async () => {
-      const settings = await claim(context, this.owner, { ...this.config, metadata });
+      const settings = await claim(context, this.ownership, { ...this.config, metadata });
       for (const batch of batches([...messages.values()].flatMap(split))) {
         await context.upsert(batch, { onSameId: 'skip', create: true, context: settings });
       }
@@ -205,7 +205,7 @@ export class FastpacaSessionStore {
       contexts.push(...page.contexts);
       cursor = page.next_cursor;
     } while (cursor !== null);
-    return contexts.filter(info => hasOwner(info, this.owner ?? {}));
+    return contexts.filter(info => this.ownership?.admits(info) ?? true);
   }
 }
 

@@ -1,8 +1,11 @@
 /** The entrance: a client makes contexts, and has the calls that belong to no single one. */
 import { isOmittedByJSON, rejectDryRun } from './checks.js';
-import { Context, checkOwner, requireOwner } from './context.js';
+import { Context } from './context.js';
 import { FastpacaError, expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
+import { rememberOwner } from './owned-writes.js';
+import { checkOwner, requireOwner } from './owner.js';
+import { narrowFilter, rejectMisplaced } from './restrictions.js';
 import { sendSearch, timeOf } from './search.js';
 import { Transport, isRead, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
 import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Owner, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
@@ -159,6 +162,7 @@ export class FastpacaClient {
     requireOwner(owner, { allowsNull: true });
     const context = new Context(this.transport, id);
     checkOwner(await context.info(options), owner, { active: true });
+    rememberOwner(context, owner);
     return context;
   }
 
@@ -171,8 +175,11 @@ export class FastpacaClient {
 
   /** Marks a conversation as deleted: it takes no more messages and stays readable. */
   async deleteContext(id: string, options: CallOptions = {}): Promise<void> {
-    options = this.transport.checks.options('deleteContext', options);
-    await new Context(this.transport, id).delete(options);
+    const known = this.transport.checks.options('deleteContext', options);
+    const context = new Context(this.transport, id);
+    const restriction = this.transport.checks.restriction('deleteContext', options);
+    if (restriction) await restriction(context);
+    await context.delete(known);
   }
 
   /**
@@ -233,16 +240,17 @@ export class FastpacaClient {
   // `Dry`. It infers a mock's parameters only if both have that type parameter. `ReturnType` and `Parameters` read the last.
   purgeContexts<_Dry extends boolean | undefined>(filter: AnyFilter, options?: CallOptions): Promise<PurgeReceipt>;
   async purgeContexts(filter: AnyFilter, options: PurgeContextsOptions = {}): Promise<PurgeReceipt | PurgePreview> {
-    options = this.transport.checks.options('purgeContexts', options);
-    if (options?.dryRun) return this.previewPurge(filter, options);
-    const body = purgeBody(this.transport.checks.purge(filter));
-    return this.transport.send('POST', '/purges', { ...options, body }, expecting('purged_at'));
+    if (!options?.dryRun) rejectMisplaced(filter, options);
+    const known = this.transport.checks.options('purgeContexts', options);
+    if (known?.dryRun) return this.previewPurge(narrowFilter('purgeContexts', filter, options) as AnyFilter, known);
+    const body = purgeBody(this.transport.checks.purge('purgeContexts', filter, options));
+    return this.transport.send('POST', '/purges', { ...known, body }, expecting('purged_at'));
   }
 
   /** The dry run of `purgeContexts`. It changes nothing. */
   async previewPurge(filter: AnyFilter, options: PreviewPurgeOptions = {}): Promise<PurgePreview> {
     const { allIds, ...rest } = this.transport.checks.options('previewPurge', options);
-    const body = { ...purgeBody(this.transport.checks.purge(filter)), dry_run: true };
+    const body = { ...purgeBody(this.transport.checks.purge('previewPurge', filter, options)), dry_run: true };
     const send = (more: object): Promise<PurgePreview> => this.transport.send('POST', '/purges', { ...rest, body: { ...body, ...more } }, expecting('ids'));
     return allIds ? wholePreview(send) : send({});
   }

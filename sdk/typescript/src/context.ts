@@ -2,6 +2,8 @@
 import { Draft, type DraftOptions } from './draft.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import { follow } from './follow.js';
+import { forgetOwner, rememberOwner, writeAsOwner } from './owned-writes.js';
+import { Ownership, checkOwner, requireOwner, withOwnerFields } from './owner.js';
 import type { CallOptions, OwnRequest, RequestOptions, Transport, WriteOptions } from './transport.js';
 import type {
   AppendBatchResponse,
@@ -15,7 +17,6 @@ import type {
   MessagePage,
   NewMessage,
   OwnedConfig,
-  Owner,
   PutMessageResponse,
   SummaryClaim,
   Turn,
@@ -174,8 +175,9 @@ export class Context {
     const owner = settings?.owner;
     if (owner === undefined) return this.infoOrCreate(settings, options);
     requireOwner(owner);
-    const info = await this.infoOrCreate({ ...settings, metadata: { ...settings?.metadata, ...owner } }, options);
+    const info = await this.infoOrCreate(withOwnerFields(settings, owner), options);
     checkOwner(info, owner);
+    rememberOwner(this, owner);
     return info;
   }
 
@@ -218,22 +220,25 @@ export class Context {
       this.transport.checks.warn('append', 'ignores "tokenCount" for a list; set "token_count" in each message');
     }
     const counted = tokenCount === undefined ? message : { ...message, token_count: tokenCount };
-    return this.sendAppend(Array.isArray(message) ? { messages: message, record } : { message: counted, record }, options);
+    return this.sendAppend('append', Array.isArray(message) ? { messages: message, record } : { message: counted, record }, options);
   }
 
-  private async sendAppend<T>(messages: object, appendOptions: SaveOptions & OwnRequest): Promise<T> {
+  private async sendAppend<T>(name: string, messages: object, appendOptions: SaveOptions & OwnRequest): Promise<T> {
     const { ifVersion, create, context, ...options } = appendOptions;
     const body = { ...messages, if_version: ifVersion };
     // Older servers ignore settings in an append, so a context with settings is created separately.
     const query = { create: (create && !context) || undefined, ...options.query };
     const write = () => this.call<T>('POST', '/messages', { ...options, query, body }, ['seq', 'results']);
+    const { read, make } = preparationsOf(this, this.transport, body, options);
+    const warn = this.transport.checks.warner(name);
+    const ownership = Ownership.of(undefined, context, warn);
+    if (ownership) return writeAsOwner(this, { ownership, warn, read, make: create ? () => make(context) : undefined, write, writeUnchecked: write });
     try {
       return await write();
     } catch (error) {
       if (!create || !context || !hasCode(error, 'context_not_found')) throw error;
     }
-    const make = () => this.getOrCreate(context, { signal: options.signal, timeoutMs: options.timeoutMs });
-    await (endsInOutput(body) ? this.transport.classifier.asBegunWork(this.id, make) : make());
+    await make(context);
     return write();
   }
 
@@ -252,6 +257,7 @@ export class Context {
     const held = windows.get(this.transport.urlOf(this.path), read.format);
     const query = { window: true, ...windowQuery(read), since: held?.id };
     const response = await this.sendAppend<AppendedWithWindow<Message>>(
+      'turn',
       { messages: Array.isArray(messages) ? messages : [messages], record: typeof rest.record === 'object' ? rest.record : undefined },
       { ifVersion, create, context, idempotencyKey, signal, timeoutMs, query, optional: Object.keys(query) },
     );
@@ -291,6 +297,8 @@ export class Context {
     options: GuardedOptions = {},
   ): Promise<{ version: number }> {
     const { ifVersion, ...rest } = this.transport.checks.options('compact', options);
+    const restriction = this.transport.checks.restriction('compact', options);
+    if (restriction) await restriction(this);
     return this.call('POST', '/compact', { ...rest, body: { replacement: messages, if_version: ifVersion } });
   }
 
@@ -394,7 +402,7 @@ export class Context {
   /** Appends a message with this id, or replaces the newest one that has it. */
   putMessage(id: string, message: NewMessage, options: SaveOptions = {}): Promise<PutMessageResponse> {
     this.transport.checks.options('putMessage', options);
-    return this.save(messagePath(id)[0], { message }, options, 'PUT');
+    return this.save('putMessage', messagePath(id)[0], { message }, options, 'PUT');
   }
 
   /** Saves messages with ids: new ones are appended, changed ones replaced, others skipped. */
@@ -403,7 +411,7 @@ export class Context {
     options: SaveOptions & { /** `skip` replaces none. */ onSameId?: 'replace' | 'skip' } = {},
   ): Promise<UpsertResponse> {
     const { onSameId, ...rest } = this.transport.checks.options('upsert', options);
-    return this.save('/messages/upsert', { messages, on_same_id: onSameId }, rest);
+    return this.save('upsert', '/messages/upsert', { messages, on_same_id: onSameId }, rest);
   }
 
   /**
@@ -420,6 +428,7 @@ export class Context {
     const held = windows.get(this.transport.urlOf(this.path), read.format);
     const query = { window: true, ...windowQuery(read), since: held?.id };
     const { window, ...upserted } = await this.save<UpsertedWithWindow<Message>>(
+      'upsertAndRead',
       '/messages/upsert',
       { messages, on_same_id: onSameId },
       { ifVersion, create, context, idempotencyKey, signal, timeoutMs, query, optional: Object.keys(query) },
@@ -436,13 +445,17 @@ export class Context {
     messages: readonly NewMessage[] = [],
     options: SaveOptions = {},
   ): Promise<AppendBatchResponse> {
-    this.transport.checks.options('rewrite', options);
-    return this.save('/rewrite', { ...nameOf(from, 'from', 'from_seq'), messages }, options);
+    const { ifVersion } = this.transport.checks.options('rewrite', options) ?? {};
+    const restriction = this.transport.checks.restriction('rewrite', options);
+    if (restriction) await restriction(this);
+    return this.save('rewrite', '/rewrite', { ...nameOf(from, 'from', 'from_seq'), messages }, { ...options, ifVersion });
   }
 
   /** Takes a message out of the conversation. The history keeps it. */
   async remove(message: MessageName, options: GuardedOptions = {}): Promise<{ version: number }> {
     const { ifVersion, ...rest } = this.transport.checks.options('remove', options);
+    const restriction = this.transport.checks.restriction('remove', options);
+    if (restriction) await restriction(this);
     const [path, query] = messagePath(message);
     const request = { ...rest, query: { ...query, if_version: ifVersion } };
     return this.transport.send('DELETE', this.path + path, request, response =>
@@ -453,6 +466,8 @@ export class Context {
   /** Deletes a message for good, from the history, too. */
   async purgeMessage(message: MessageName, options: PurgeOptions = {}): Promise<Erasure> {
     const { ifVersion, ...rest } = this.transport.checks.options('purgeMessage', options);
+    const restriction = this.transport.checks.restriction('purgeMessage', options);
+    if (restriction) await restriction(this);
     const [path, query] = messagePath(message);
     return this.call('POST', path + '/purge', { ...rest, query: { ...query, if_version: ifVersion } }, ['purged_at']);
   }
@@ -460,6 +475,8 @@ export class Context {
   /** Erases the summary or compaction. The messages that it covered return to the window. */
   async purgeSummary(options: PurgeOptions = {}): Promise<Erasure> {
     const { ifVersion, ...rest } = this.transport.checks.options('purgeSummary', options);
+    const restriction = this.transport.checks.restriction('purgeSummary', options);
+    if (restriction) await restriction(this);
     return this.call('POST', '/summaries/purge', { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
   }
 
@@ -482,6 +499,8 @@ export class Context {
   /** Marks the conversation as deleted: it takes no more messages and stays readable. */
   async delete(options: CallOptions = {}): Promise<void> {
     this.transport.checks.options('delete', options);
+    const restriction = this.transport.checks.restriction('delete', options);
+    if (restriction) await restriction(this);
     await this.call('DELETE', '', options, []);
   }
 
@@ -494,6 +513,9 @@ export class Context {
   /** Deletes the conversation for good, and frees its id. */
   async purge(options: PurgeOptions = {}): Promise<Erasure> {
     const { ifVersion, ...rest } = this.transport.checks.options('purge', options);
+    const restriction = this.transport.checks.restriction('purge', options);
+    if (restriction) await restriction(this);
+    forgetOwner(this);
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
     return this.call('POST', path, { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
@@ -572,18 +594,34 @@ export class Context {
       return await transport.send<T>(method, this.path + path, options, expecting(...fields));
     } catch (error) {
       // Another process has purged it, or it has expired.
-      if (hasCode(error, 'context_not_found')) transport.windows.forget(transport.urlOf(this.path));
+      if (hasCode(error, 'context_not_found')) {
+        transport.windows.forget(transport.urlOf(this.path));
+        forgetOwner(this);
+      }
       throw error;
     }
   }
 
-  private save<T>(path: string, body: object, saveOptions: SaveOptions & OwnRequest, method = 'POST'): Promise<T> {
+  private save<T>(name: string, path: string, body: object, saveOptions: SaveOptions & OwnRequest, method = 'POST'): Promise<T> {
     const { ifVersion, create, context, ...options } = saveOptions;
-    const settings = context && settingsOf(context);
-    return this.call(method, path, {
-      ...options,
-      query: { create: create || undefined, ...options.query },
-      body: { ...body, if_version: ifVersion, context: settings },
+    const send = (creates: boolean | undefined, settings: ContextConfig | undefined) =>
+      this.call<T>(method, path, {
+        ...options,
+        query: { create: creates || undefined, ...options.query },
+        body: { ...body, if_version: ifVersion, context: settings && settingsOf(settings) },
+      });
+    const warn = this.transport.checks.warner(name);
+    const ownership = Ownership.of(undefined, context, warn);
+    if (!ownership) return send(create, context);
+    const owned = withOwnerFields(context, ownership.fields);
+    const { read, make } = preparationsOf(this, this.transport, body, options);
+    return writeAsOwner(this, {
+      ownership,
+      warn,
+      read,
+      make: create ? () => make(owned) : undefined,
+      write: () => send(false, undefined),
+      writeUnchecked: () => send(create, context),
     });
   }
 
@@ -597,6 +635,7 @@ export class Context {
     body: { metadata?: Record<string, any>; if_metadata_version?: number },
     options: CallOptions,
   ): Promise<ContextInfo> {
+    forgetOwner(this);
     try {
       return await this.call(method, path, { ...options, body }, ['id']);
     } catch (error) {
@@ -614,6 +653,16 @@ export class Context {
 
 type AppendedWithWindow<Message> = Omit<AppendBatchResponse, 'window'> & { window?: WindowResponse<Message> };
 type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: WindowResponse<Message> };
+
+/** Returns the calls that may precede a write. A reply waits for them, so they share its priority. */
+function preparationsOf(chat: Context, transport: Transport, body: object, { signal, timeoutMs, headers }: RequestOptions) {
+  const options = { signal, timeoutMs, headers } as CallOptions;
+  const run = (call: () => Promise<ContextInfo>) => (endsInOutput(body) ? transport.classifier.asBegunWork(chat.id, call) : call());
+  return {
+    read: () => run(() => chat.info(options)),
+    make: (settings: ContextConfig | undefined) => run(() => chat.getOrCreate(settings, options)),
+  };
+}
 
 /** The parameters of a window as the server names them. */
 export function windowQuery(options: WindowOptions): RequestOptions['query'] {
@@ -637,40 +686,11 @@ export function settingsOf(settings: ContextConfig) {
   };
 }
 
-/** `getOrCreate` has put the owner into the metadata, and accepts owners that `create` would warn of or reject. */
+/** `getOrCreate` accepts `owner: undefined` for a guest, which `create` would warn of. */
 function withoutOwner(settings: OwnedConfig | undefined): ContextConfig | undefined {
   if (!settings || !Object.hasOwn(settings, 'owner')) return settings;
   const { owner: _, ...rest } = settings;
   return rest;
-}
-
-/** Rejects an owner without a user: every conversation that lacks an owner would match it. */
-export function requireOwner(owner: Owner, { allowsNull = false } = {}): void {
-  // Null can be a value, as in { user: 'u7', org: null }, but names nobody. Undefined usually means a missing login.
-  const values: unknown[] = Object.values(owner ?? {}).filter(value => value !== null || !allowsNull);
-  if (values.length === 0 || values.some(value => value === undefined || value === null)) {
-    throw new TypeError("owner needs a value for each field, as in { user: 'u7' }");
-  }
-}
-
-/**
- * Fails as for a missing conversation unless it has this owner, so that ids cannot be probed. With
- * `active`, it also fails for a deleted one.
- */
-export function checkOwner(info: ContextInfo, owner: Owner, { active = false } = {}): void {
-  if (!hasOwner(info, owner) || (active && info.status !== 'active')) {
-    throw new FastpacaError('no chat of this user has this id', { status: 404, code: 'context_not_found' });
-  }
-}
-
-/** Reports whether a conversation is that of this user. */
-export function hasOwner({ metadata }: ContextInfo, owner: Owner): boolean {
-  return Object.entries(owner).every(([name, value]) => ownerValue(metadata?.[name]) === ownerValue(value));
-}
-
-/** An integer equals its decimal string, as in lists. One above 2^53 may have been rounded to another user's id. */
-function ownerValue(value: unknown): unknown {
-  return Number.isSafeInteger(value) ? String(value) : value;
 }
 
 function nameOf(message: MessageName, id: string, seq: string): object {

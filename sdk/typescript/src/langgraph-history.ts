@@ -9,12 +9,13 @@
  */
 import { BaseListChatMessageHistory } from '@langchain/core/chat_history';
 import { mapStoredMessagesToChatMessages, type BaseMessage, type StoredMessage } from '@langchain/core/messages';
-import { append, asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, settingsFor, windowOf, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
+import { append, asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, ownershipOf, settingsFor, windowOf, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { convertForeign, liveSource, windowSource } from './foreign.js';
 import { asInWindow, countBlocks } from './langgraph-cuts.js';
 import { withCount } from './langgraph-resent.js';
 import type { ContextConfig } from './types.js';
+import type { Ownership } from './owner.js';
 import { endsInOutput } from './work.js';
 
 export interface FastpacaChatMessageHistoryOptions extends AdapterOptions, OwnerOption {
@@ -40,18 +41,20 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
   lc_namespace = ['fastpaca', 'langgraph'];
   private readonly client: FastpacaClient;
   private readonly options: Omit<FastpacaChatMessageHistoryOptions, keyof AdapterOptions>;
+  private readonly ownership: Ownership | undefined;
 
   constructor(options: FastpacaChatMessageHistoryOptions) {
     super();
-    const { sessionId, budgetTokens, context, owner } = options;
+    const { sessionId, budgetTokens, context } = options;
     this.client = clientOf('FastpacaChatMessageHistory', options, NAMES);
-    this.options = { sessionId, budgetTokens, owner, context: settingsFor(budgetTokens, context) };
+    this.ownership = ownershipOf('FastpacaChatMessageHistory', this.client, options);
+    this.options = { sessionId, budgetTokens, context: settingsFor(budgetTokens, context) };
   }
 
   async getMessages(): Promise<BaseMessage[]> {
     const { sessionId, budgetTokens } = this.options;
     const context = await this.client.context(sessionId);
-    if (!(await mayRead(context, this.options.owner))) return [];
+    if (!(await mayRead(context, this.ownership))) return [];
     beginTurn(this.client, sessionId);
     const messages =
       budgetTokens === undefined
@@ -68,11 +71,11 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
   }
 
   async addMessages(messages: BaseMessage[]): Promise<void> {
-    const { sessionId, context, owner } = this.options;
+    const { sessionId, context } = this.options;
     const stored = messages.map(message => withCount(toMessage(message.toDict()), message));
     const chat = this.client.conversation(sessionId);
     const write = async (): Promise<void> => {
-      const settings = await claim(chat, owner, context);
+      const settings = await claim(chat, this.ownership, context);
       for (const batch of batches(stored)) await append(this.client, sessionId, batch, settings);
     };
     await (endsInOutput({ messages }) ? asBegunWork(chat, write) : write());
@@ -81,7 +84,7 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
   /** Empties the chat. The server's log keeps the messages until the context is purged. */
   async clear(): Promise<void> {
     const context = this.client.conversation(this.options.sessionId);
-    if (await mayRead(context, this.options.owner)) await found(context.rewrite(1));
+    if (await mayRead(context, this.ownership)) await found(context.rewrite(1));
   }
 }
 

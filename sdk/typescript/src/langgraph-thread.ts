@@ -1,6 +1,6 @@
 /** The context of one LangGraph thread: guarded writes, and a cache of what it holds. */
-import { appendAndRead, asBegunWork, batches, found, readWindow, type Limit } from './adapters.js';
-import { checkOwner, hasOwner, type Context } from './context.js';
+import { appendAndRead, asBegunWork, batches, ensure, found, readWindow, type Limit } from './adapters.js';
+import type { Context } from './context.js';
 import { hasCode } from './errors.js';
 import { SourceCache } from './foreign.js';
 import { isAddressable, planEdits, type List, type LiveEntry } from './langgraph-diff.js';
@@ -9,8 +9,9 @@ import { PurgedMessages } from './langgraph-purged.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './langgraph-records.js';
 import { withCount } from './langgraph-resent.js';
 import { countSummarized, findRestored, restoredKey } from './langgraph-restored.js';
+import type { Ownership } from './owner.js';
 import { Preview } from './preview.js';
-import type { ContextConfig, ContextInfo, ContextWindow, Owner, TurnRecord } from './types.js';
+import type { ContextConfig, ContextInfo, ContextWindow, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
 
 /** The largest page that the server returns. */
@@ -59,7 +60,7 @@ export class Thread {
   private pending: object[] = [];
   private firstRecord: number | undefined;
   /** The user for whom the current task runs. */
-  private owner: Owner | undefined;
+  private owner: Ownership | undefined;
 
   constructor(
     readonly context: Context,
@@ -72,7 +73,7 @@ export class Thread {
    * Runs `task` with its input after all earlier tasks. LangGraph saves checkpoints and writes
    * concurrently. The task's reads and writes fail unless the thread has this owner.
    */
-  serial<I, T>(owner: Owner | undefined, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
+  serial<I, T>(owner: Ownership | undefined, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
     this.users++;
     Promise.resolve(input).catch(ignore); // it is awaited only when its turn comes
     const run = async (): Promise<T> => {
@@ -85,7 +86,7 @@ export class Thread {
   }
 
   /** Like `serial`, as begun work. A run begins with a read, and its reply is stored only after all of its earlier writes. */
-  serialWrite<I, T>(owner: Owner | undefined, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
+  serialWrite<I, T>(owner: Ownership | undefined, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
     return this.serial(owner, input, value => asBegunWork(this.context, () => task(value)));
   }
 
@@ -107,18 +108,18 @@ export class Thread {
       this.live = info?.last_seq ? undefined : [];
     }
     [this.version, this.info, this.lastSeq] = [info?.version, info, info?.last_seq ?? 0];
-    if (info && this.owner) checkOwner(info, this.owner);
+    if (info) this.owner?.check(info);
     return info !== undefined;
   }
 
   private isOtherUsers(): boolean {
-    return this.info !== undefined && !hasOwner(this.info, this.owner ?? {});
+    return this.info !== undefined && this.owner !== undefined && !this.owner.admits(this.info);
   }
 
   /** Fills the cache unless it is believed to be current, and creates the context if it does not exist. */
   async open(settings: () => ContextConfig): Promise<void> {
     if (this.version !== undefined && !this.isOtherUsers()) return;
-    while (!(await this.refresh())) await this.context.getOrCreate({ ...settings(), owner: this.owner });
+    while (!(await this.refresh())) await ensure(this.context, this.owner, settings());
   }
 
   /** Returns the live view. Afterwards its messages are known. */

@@ -24,8 +24,8 @@ import {
   type SerializerProtocol,
 } from '@langchain/langgraph-checkpoint';
 import { QUESTION_PURGED, beginTurn, checksOf, clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit, type OwnNames } from './adapters.js';
+import { rejectPreview } from './checks.js';
 import type { FastpacaClient } from './client.js';
-import { hasOwner, requireOwner } from './context.js';
 import { replayMessages, unwrapSnapshot, type DeltaHistory } from './langgraph-delta.js';
 import { isMessageList, keysOf } from './langgraph-messages.js';
 import { Reader, configOf } from './langgraph-reader.js';
@@ -34,9 +34,10 @@ import { leewayOf } from './langgraph-resent.js';
 import { areLargeResults, showResults, withIds } from './langgraph-results.js';
 import { Thread } from './langgraph-thread.js';
 import { Values, type Snapshot } from './langgraph-values.js';
+import { Ownership, hasOwner, isOwner, requireOwner, type Warn } from './owner.js';
 import { listWindow, storedWindow } from './langgraph-window.js';
 import { CheckpointWriter } from './langgraph-writer.js';
-import type { ContextConfig, Owner } from './types.js';
+import type { ContextConfig, OwnedConfig, Owner } from './types.js';
 
 export { FastpacaChatMessageHistory, type FastpacaChatMessageHistoryOptions } from './langgraph-history.js';
 
@@ -227,7 +228,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     const filter = Object.entries(options.filter ?? {});
     let left = options.limit ?? Infinity;
     if (left <= 0) return;
-    for await (const threadId of thread_id === undefined ? this.threadIds(this.owner(config)) : [thread_id as string]) {
+    for await (const threadId of thread_id === undefined ? this.threadIds(config) : [thread_id as string]) {
       const seen = new Set<string>();
       const listing = await this.read(threadId, config, async reader => reader.list(checkpoint_ns));
       for await (const { namespace, checkpoint, metadata, record } of listing ?? []) {
@@ -305,10 +306,14 @@ export class FastpacaSaver extends BaseCheckpointSaver {
 
   /** Deletes the thread for good, and frees its id. `config` is for an `owner` that is a function. */
   async deleteThread(threadId: string, config: RunnableConfig = {}): Promise<void> {
+    rejectPreview('deleteThread', config);
     const thread = this.thread(threadId);
-    const owner = this.owner(config);
+    const owner = this.owner(config, threadId);
+    // The `context` of a config is the run's, and has no settings.
+    const restriction = checksOf(this.client).restriction('deleteThread', { ...config, context: undefined } as object);
     await thread.serial(owner, undefined, async () => {
-      if (owner && !(await thread.refresh())) return;
+      if ((owner || restriction) && !(await thread.refresh())) return;
+      await restriction?.(thread.context);
       await found(thread.context.purge());
       await thread.refresh(); // drops the cached messages
     });
@@ -331,7 +336,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   /** Runs `task` on the thread as it is now. Returns undefined if there is no such thread. */
   private read<T>(threadId: string, config: RunnableConfig, task: (reader: Reader) => Promise<T>): Promise<T | undefined> {
     const thread = this.thread(threadId);
-    return thread.serial(this.owner(config), undefined, async () => ((await thread.refresh()) ? task(new Reader(thread, this.packer)) : undefined));
+    return thread.serial(this.owner(config, threadId), undefined, async () => ((await thread.refresh()) ? task(new Reader(thread, this.packer)) : undefined));
   }
 
   private show(thread: Thread, keys: string[], config: RunnableConfig): Promise<void> {
@@ -346,7 +351,12 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     return { ...settings, policy: settings?.policy ?? { strategy: 'budget' } };
   }
 
-  private owner(config: RunnableConfig): Owner | undefined {
+  private owner(config: RunnableConfig, threadId: string = needed(config, 'thread_id')): Ownership | undefined {
+    const warn = checksOf(this.client).warner('FastpacaSaver');
+    return Ownership.of(this.requiredOwner(config), settingsOfCall(this.options.context, threadId, config, warn), warn);
+  }
+
+  private requiredOwner(config: RunnableConfig): Owner | undefined {
     const given = this.options.owner;
     if (given === undefined) return undefined;
     const owner = typeof given === 'function' ? given(config) : given;
@@ -370,11 +380,32 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     return thread;
   }
 
-  private async *threadIds(owner: Owner = {}): AsyncGenerator<string> {
+  private async *threadIds(config: RunnableConfig): AsyncGenerator<string> {
+    const required = this.requiredOwner(config);
     for await (const info of this.client.contexts({ prefix: this.prefix || undefined, order: 'id', pageSize: 1000 })) {
-      if (hasOwner(info, owner)) yield decodeURIComponent(info.id.slice(this.prefix.length));
+      // The id of another application's context may be no valid encoding.
+      if (!hasOwner(info, required ?? {})) continue;
+      const threadId = decodeURIComponent(info.id.slice(this.prefix.length));
+      if (this.owner(config, threadId)?.admits(info) ?? true) yield threadId;
     }
   }
+}
+
+/**
+ * Returns the settings that may name the owner of a call. A function may expect the config of a run, which
+ * calls such as `getState` and `deleteThread` lack. Those calls then name no owner.
+ */
+function settingsOfCall(given: FastpacaSaverOptions['context'], threadId: string, config: RunnableConfig, warn: Warn): OwnedConfig | undefined {
+  if (typeof given !== 'function') return given;
+  let settings: OwnedConfig | undefined;
+  try {
+    settings = given(threadId, config);
+  } catch {
+    return undefined; // the creation of a thread calls it again, and reports the error
+  }
+  if (!isOwner(settings?.owner) || !Object.values(settings.owner).includes(undefined as never)) return settings;
+  warn('cannot check context.owner, which lacks a value for this config; pass the user in every config');
+  return undefined;
 }
 
 function startsWith(keys: readonly string[], prefix: readonly string[]): boolean {

@@ -7,7 +7,7 @@
  * A session is the context with its id, and each item a message.
  */
 import type { AgentInputItem, CallModelInputFilter, Session } from '@openai/agents';
-import { append, asBegunWork, batches, beginTurn, canonical, claim, clientOf, collect, found, mayRead, readWindow, settingsFor, sha256, warnOverBudget } from './adapters.js';
+import { append, asBegunWork, batches, beginTurn, canonical, claim, clientOf, collect, ensure, found, mayRead, ownershipOf, readWindow, settingsFor, sha256, warnOverBudget } from './adapters.js';
 import type { AdapterOptions, Limit, OwnNames, OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
@@ -18,6 +18,7 @@ import { RunStart, fitInput, inOwnObjects, overwrite, type ModelInput } from './
 import { costOf, fitOldItems, itemsOf, itemsOfEach, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Run, type Entry, type History } from './openai-agents-run.js';
 import type { RequestOptions } from './transport.js';
+import type { Ownership } from './owner.js';
 import type { ContextConfig, TurnRecord } from './types.js';
 
 export interface FastpacaSessionOptions extends AdapterOptions, OwnerOption {
@@ -52,6 +53,7 @@ const CHANGED = new Set<string>(['conflict', 'idempotency_key_reused']);
 export class FastpacaSession implements Session {
   private readonly client: FastpacaClient;
   private readonly options: FastpacaSessionOptions;
+  private readonly ownership: Ownership | undefined;
   private readonly id: string;
   private start: RunStart | undefined;
   /** The current run, for `windowFilter`. */
@@ -69,9 +71,10 @@ export class FastpacaSession implements Session {
   private hasRunOptions = false;
 
   constructor(options: FastpacaSessionOptions = {}) {
-    const { sessionId, budgetTokens, context, owner } = options;
+    const { sessionId, budgetTokens, context } = options;
     this.client = clientOf('FastpacaSession', options, NAMES);
-    this.options = { budgetTokens, owner, context: settingsFor(budgetTokens, context) };
+    this.ownership = ownershipOf('FastpacaSession', this.client, options);
+    this.options = { budgetTokens, context: settingsFor(budgetTokens, context) };
     this.id = sessionId ?? crypto.randomUUID();
   }
 
@@ -148,7 +151,7 @@ export class FastpacaSession implements Session {
   readonly windowFilter = ({ modelData }: { modelData: ModelInput }): Promise<ModelInput> => this.select(modelData);
 
   private async select(modelData: ModelInput, filter?: (data: ModelInput) => ModelInput | Promise<ModelInput>): Promise<ModelInput> {
-    const { budgetTokens, owner } = this.options;
+    const { budgetTokens } = this.options;
     if (budgetTokens === undefined) return (await filter?.(modelData)) ?? modelData;
     const context = await this.context();
     const window = this.run?.window ?? (await this.windows(budgetTokens)).forModel;
@@ -171,7 +174,7 @@ export class FastpacaSession implements Session {
       const { run } = this;
       this.calling = run;
       // The window depends on the settings, so a new conversation cannot wait for its first write.
-      if (this.isNew) await context.getOrCreate({ ...this.options.context, owner });
+      if (this.isNew) await ensure(context, this.ownership, this.options.context);
       this.isNew = false;
       this.record = undefined;
       const input = await run.select(filtered, budgetTokens);
@@ -298,11 +301,11 @@ export class FastpacaSession implements Session {
   }
 
   private async mayRead(): Promise<boolean> {
-    return mayRead(await this.context(), this.options.owner);
+    return mayRead(await this.context(), this.ownership);
   }
 
   private async claim(): Promise<ContextConfig | undefined> {
-    return claim(await this.context(), this.options.owner, this.options.context);
+    return claim(await this.context(), this.ownership, this.options.context);
   }
 
   private context(): Promise<Context> {

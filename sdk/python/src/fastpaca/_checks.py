@@ -7,10 +7,12 @@ for an optional filter.
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Mapping
 from typing import Any
 
 from ._json import plain
+from ._owner import stated_owner
 from ._warnings import Warnings
 from .types import Settings
 
@@ -23,6 +25,11 @@ _SETTINGS = sorted({*Settings.__optional_keys__, "if_metadata_version"})
 #: What other methods and clients call a setting, where that is too different to guess.
 _SYNONYMS = {"budget_tokens": "token_budget", "ttl": "ttl_seconds", "user": "owner"}
 _EXAMPLE = 'as in owner={"user": "u7"}'
+#: The names that request a preview, in lower case and without separators.
+_PREVIEW = re.compile(
+    r"(is)?(dry(run)?|preview|simulate|simulation|pretend|whatif|noop)(only|mode)?"
+    r"|(check|count|list|test|validate)only"
+)
 
 
 class Checks:
@@ -46,6 +53,13 @@ class Checks:
                 problem = f'there is no setting "{name}"; {_remedy(name)}'
             # The server's report of this name has the same topic, so it adds no second warning.
             self._warnings.once(problem, topic=name)
+
+    def owner_in(self, settings: object) -> dict[str, object]:
+        """Returns the owner in the settings of a write or an adapter. It is empty without one."""
+        owner = stated_owner(settings)
+        if not owner and isinstance(settings, Mapping) and "owner" in settings:
+            self._warnings.once(f'"owner" in the settings names nobody; pass fields, {_EXAMPLE}')
+        return owner
 
     def creation(self, owner: Fields | None, settings: Settings) -> Settings:
         """Returns the settings of `create`, with the owner in their metadata."""
@@ -116,6 +130,14 @@ class Checks:
         self._warnings.once(
             f"{effect}, because owner is None; name the user, {_EXAMPLE}, or leave it out"
         )
+
+
+def reject_preview(method: str, options: object) -> None:
+    """Fails if a dict of options, which Python does not check, requests a preview."""
+    given = options if isinstance(options, Mapping) else {"preview": options is True}
+    for name, value in given.items():
+        if _PREVIEW.fullmatch(re.sub("[_-]", "", str(name).lower())) and value:
+            raise TypeError(f"{method}() has no preview, and has sent nothing; leave that out")
 
 
 def _remedy(name: str) -> str:

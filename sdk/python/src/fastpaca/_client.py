@@ -94,6 +94,7 @@ class AsyncClient:
         wanted = stored_owner(owner)
         context = self.context(id)
         check_owner(await context.info(), wanted, active=True)
+        context._checked_owner = wanted
         return context
 
     async def get_or_create(

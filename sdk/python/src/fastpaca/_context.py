@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Collection, Mapping, Sequence
+from functools import partial
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar, cast
 
@@ -11,7 +12,8 @@ from ._checks import OMITTED
 from ._draft import AsyncDraft
 from ._follow import ConversationFollower
 from ._json import plain
-from ._owner import check_owner, stored_owner
+from ._owned_writes import write_with_settings
+from ._owner import check_owner, stored_owner, with_owner_fields
 from ._pages import PAGE_SIZE, Pages, Params
 from ._request import path, request
 from ._response import NO_CONTENT
@@ -90,10 +92,15 @@ class AsyncContext:
         self.id = str(id) if isinstance(id, uuid.UUID) else id
         self._transport = transport
         self._timeout = timeout
+        # The owner that this handle was last checked for. A client lives much longer than a
+        # handle, and another user may get the id after a purge.
+        self._checked_owner: Mapping[str, object] | None = None
 
     def with_timeout(self: C, seconds: float) -> C:
         """Returns the same conversation with another time-out for each call, retries included."""
-        return type(self)(self._transport, self.id, seconds)
+        same = type(self)(self._transport, self.id, seconds)
+        same._checked_owner = self._checked_owner
+        return same
 
     async def _call(
         self,
@@ -113,6 +120,7 @@ class AsyncContext:
         except FastpacaError as error:
             if error.code == "context_not_found":  # another process purged it, or it expired
                 self._transport.windows.forget(self.id)
+                self._checked_owner = None
             raise
 
     # The context
@@ -130,6 +138,7 @@ class AsyncContext:
         context only if it is missing, use `get_or_create`. `created_at` is for imports.
         """
         self._transport.checks.settings(settings)
+        self._checked_owner = None
         body = {**settings, "if_metadata_version": if_metadata_version}
         try:
             return await self._call(
@@ -176,9 +185,9 @@ class AsyncContext:
         if owner is None:
             return await self._info_or_create(settings)
         wanted = stored_owner(owner)
-        settings["metadata"] = {**(settings.get("metadata") or {}), **wanted}
-        info = await self._info_or_create(settings)
+        info = await self._info_or_create(with_owner_fields(settings, wanted))
         check_owner(info, wanted)
+        self._checked_owner = wanted
         return info
 
     async def _info_or_create(self, settings: Settings) -> ContextInfo:
@@ -207,6 +216,7 @@ class AsyncContext:
         self, metadata: Mapping[str, object], *, if_metadata_version: int | None = None
     ) -> ContextInfo:
         """Merges members into the metadata. None removes one."""
+        self._checked_owner = None
         body = {"metadata": metadata, "if_metadata_version": if_metadata_version}
         try:
             return await self._call(ContextInfo, "PATCH", "metadata", body=body)
@@ -239,6 +249,7 @@ class AsyncContext:
 
     async def purge(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the context permanently, and frees its id."""
+        self._checked_owner = None
         if if_version is None:
             return await self._call(Erasure, "POST", "purge")
         # An older server rejects this path. On the other one it would ignore the precondition.
@@ -288,10 +299,9 @@ class AsyncContext:
         A call with the same `key` appends nothing twice, also in another process. With the `record`
         of the window that the message answers, the console shows what the model saw.
         """
-        self._transport.checks.settings(settings)
-        body = {"message": message, "if_version": if_version, "context": settings, "record": record}
-        params: Params = {"create": create or None}
-        return await self._call(Appended, "POST", "messages", params=params, body=body, key=key)
+        body = {"message": message, "if_version": if_version, "record": record}
+        write = partial(self._call, Appended, "POST", "messages", key=key)
+        return await write_with_settings(self, write, body, create, settings)
 
     async def append_all(
         self,
@@ -304,15 +314,9 @@ class AsyncContext:
         record: Mapping[str, object] | None = None,
     ) -> AppendedAll:
         """Appends up to 1000 messages: all of them or none."""
-        self._transport.checks.settings(settings)
-        body = {
-            "messages": messages,
-            "if_version": if_version,
-            "context": settings,
-            "record": record,
-        }
-        params: Params = {"create": create or None}
-        return await self._call(AppendedAll, "POST", "messages", params=params, body=body, key=key)
+        body = {"messages": messages, "if_version": if_version, "record": record}
+        write = partial(self._call, AppendedAll, "POST", "messages", key=key)
+        return await write_with_settings(self, write, body, create, settings)
 
     async def import_all(self, messages: Sequence[NewMessage]) -> AppendedAll:
         """Appends messages of another store, which keep their seq and inserted_at."""
@@ -403,13 +407,10 @@ class AsyncContext:
         settings: Settings | None = None,
     ) -> Put:
         """Appends a message, or replaces the one with the same id, such as an answer that grows."""
-        self._transport.checks.settings(settings)
         sent = message if isinstance(message, Mapping) else plain(message)
-        body = {"message": sent, "if_version": if_version, "context": settings}
-        params: Params = {"create": create or None}
-        return await self._call(
-            Put, "PUT", "messages", str(sent["id"]), params=params, body=body, key=key
-        )
+        body = {"message": sent, "if_version": if_version}
+        write = partial(self._call, Put, "PUT", "messages", str(sent["id"]), key=key)
+        return await write_with_settings(self, write, body, create, settings)
 
     async def upsert(
         self,
@@ -422,17 +423,13 @@ class AsyncContext:
         settings: Settings | None = None,
     ) -> PutAll:
         """Saves a whole chat: up to 1000 messages with ids. Without `replace`, only new ones."""
-        self._transport.checks.settings(settings)
         body = {
             "messages": messages,
             "on_same_id": None if replace else "skip",
             "if_version": if_version,
-            "context": settings,
         }
-        params: Params = {"create": create or None}
-        return await self._call(
-            PutAll, "POST", "messages", "upsert", params=params, body=body, key=key
-        )
+        write = partial(self._call, PutAll, "POST", "messages", "upsert", key=key)
+        return await write_with_settings(self, write, body, create, settings)
 
     async def rewrite(
         self,
@@ -533,18 +530,15 @@ class AsyncContext:
         `record=True` adds the record to the window. So does the record of the window before, which
         is stored with the reply among `messages`.
         """
-        self._transport.checks.settings(settings)
         windows = self._transport.windows
         held = windows.get(self.id, options.get("format"))
         reading = {"window": True, **_window_params(**options), "since": held.id if held else None}
         reading["record"] = True if record else None
-        params: Params = {"create": create or None, **reading}
         batch = messages if isinstance(messages, Sequence) else [messages]
         earlier = record if isinstance(record, Mapping) else None
-        body = {"messages": batch, "if_version": if_version, "context": settings, "record": earlier}
-        appended = await self._call(
-            AppendedAll, "POST", "messages", params=params, body=body, key=key, optional=reading
-        )
+        body = {"messages": batch, "if_version": if_version, "record": earlier}
+        write = partial(self._call, AppendedAll, "POST", "messages", key=key, optional=reading)
+        appended = await write_with_settings(self, write, body, create, settings, reading)
         fields = cast(dict[str, Any], appended)
         fields.pop("window_error", None)
         response = fields.pop("window", None)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import cast
 
-from ._json import encode
+from ._json import encode, plain
 from .errors import FastpacaError
-from .types import ContextInfo
+from .types import ContextInfo, Settings
 
 
 def stored_owner(owner: Mapping[str, object]) -> dict[str, object]:
@@ -36,4 +37,73 @@ def _same(stored: object, wanted: object) -> bool:
 def check_owner(info: ContextInfo, owner: Mapping[str, object], *, active: bool = False) -> None:
     """Fails as for a missing conversation, so that ids cannot be probed."""
     if not has_owner(info, owner) or (active and info["status"] != "active"):
-        raise FastpacaError(404, "context_not_found", "no chat of this user has this id")
+        raise _not_owned()
+
+
+def _not_owned() -> FastpacaError:
+    return FastpacaError(404, "context_not_found", "no chat of this user has this id")
+
+
+def with_owner_fields(given: Settings | None, owner: Mapping[str, object]) -> Settings:
+    """Returns the settings of a new conversation, with the owner moved into the metadata."""
+    others = {name: value for name, value in (given or {}).items() if name != "owner"}
+    settings = cast(Settings, others)
+    if not owner:
+        return settings
+    settings["metadata"] = {**(settings.get("metadata") or {}), **owner}
+    merged = settings.get("merge_metadata") or {}
+    if merged.keys() & owner.keys():  # the server applies it last, so it would replace the owner
+        settings["merge_metadata"] = {name: merged[name] for name in merged if name not in owner}
+    return settings
+
+
+def stated_owner(settings: object) -> dict[str, object]:
+    """Returns the owner that settings name, as the metadata holds it. It is empty without one."""
+    owner = settings.get("owner") if isinstance(settings, Mapping) else None
+    return plain(dict(owner)) if isinstance(owner, Mapping) else {}
+
+
+class Ownership:
+    """The owner that a call names. It is false if there is none.
+
+    A conversation must have the `required` fields, which come from the argument `owner`. The
+    `stated` ones come from settings. Conversations that earlier releases created with those
+    settings lack them, so only another value fails.
+    """
+
+    def __init__(
+        self,
+        required: Mapping[str, object] | None = None,
+        stated: Mapping[str, object] | None = None,
+        warn: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self.required = required or {}
+        self.fields = {**(stated or {}), **self.required}
+        self._stated = [name for name in self.fields if name not in self.required]
+        self._warn = warn
+
+    def __bool__(self) -> bool:
+        return bool(self.fields)
+
+    def admits(self, info: ContextInfo) -> bool:
+        """Reports whether the call may use this conversation."""
+        return has_owner(info, self.required) and not self._names_another(info)
+
+    def check(self, info: ContextInfo) -> None:
+        """Fails unless the call may use this conversation."""
+        check_owner(info, self.required)
+        self.check_stated(info)
+
+    def check_stated(self, info: ContextInfo) -> None:
+        if self._names_another(info):
+            raise _not_owned()
+        for name in self._stated:
+            if info["metadata"].get(name) is None:
+                self._warn(
+                    f'cannot check the owner of a chat whose metadata lacks "{name}", so every user'
+                    " gets in; add it with patch_metadata"
+                )
+
+    def _names_another(self, info: ContextInfo) -> bool:
+        present = [name for name in self._stated if info["metadata"].get(name) is not None]
+        return not has_owner(info, {name: self.fields[name] for name in present})

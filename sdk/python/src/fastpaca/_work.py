@@ -67,13 +67,14 @@ def work_of(request: Request, turns: OpenTurns) -> Work:
     params = query.split("&")
     is_copy = "import=true" in params  # the other store still has its replies
     body = None if is_copy else json.loads(request.body or b"null")
-    begun = begun or _ends_in_output(_field(body, "message", "messages"))
+    begun = begun or ends_in_output(body)
     plain = "window=true" not in params
     return Work(begun, context, plain, own=begun and context in turns)
 
 
-def _ends_in_output(messages: object) -> bool:
+def ends_in_output(body: object) -> bool:
     """Reports whether the last message of a write is an assistant's or a tool's."""
+    messages = _field(body, "message", "messages")
     last = messages[-1] if isinstance(messages, list) and messages else messages
     role = _field(last, "role", "type")
     if isinstance(role, str) and _OUTPUT_ROLE.fullmatch(role):

@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import Any, Literal
 
 from ._adapters import BATCH as BATCH
-from ._adapters import batches, begin_turn, settings_for, warn_over_budget, window_of
+from ._adapters import batches, begin_turn, ownership_of, settings_for, warn_over_budget, window_of
 from ._agents_calls import restore_open_steps, with_open_steps
 from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
@@ -28,7 +28,7 @@ from ._client import AsyncClient
 from ._context import AsyncContext
 from ._fit import Measure, estimate, fit
 from ._foreign import convert_foreign
-from ._owner import check_owner, stored_owner
+from ._owner import stored_owner, with_owner_fields
 from ._preview import Candidate
 from ._stand_ins import without_omitted_replies
 from ._work import begun_work
@@ -68,7 +68,8 @@ class FastpacaSession:
         self.session_settings = session_settings
         self.budget_tokens = budget_tokens
         self._settings = context
-        self._owner = None if owner is None else stored_owner(owner)
+        required = None if owner is None else stored_owner(owner)
+        self._owner = ownership_of(self.context, required, context)
         self._exists = False  # with this owner, as of the last read
         self._run: Run | None = None
         self._configured = False
@@ -169,7 +170,7 @@ class FastpacaSession:
     async def _may_read(self) -> bool:
         """Fails for another user's chat. Returns False if the check finds that there is none."""
         self._exists = False
-        if self._owner is None:
+        if not self._owner:
             return True
         try:
             info = await self.context.info()
@@ -177,7 +178,7 @@ class FastpacaSession:
             if error.code != "context_not_found":
                 raise
             return False
-        check_owner(info, self._owner)
+        self._owner.check(info)
         self._exists = True
         await self._configure(info)
         return True
@@ -185,7 +186,10 @@ class FastpacaSession:
     async def _create(self) -> None:
         """Creates the conversation unless it exists. Fails if it is another user's."""
         settings = settings_for(self.budget_tokens, self._settings)
-        await self._configure(await self.context.get_or_create(owner=self._owner, **settings))
+        owned = with_owner_fields(settings, self._owner.fields)
+        info = await self.context.get_or_create(owner=self._owner.required or None, **owned)
+        self._owner.check_stated(info)
+        await self._configure(info)
         self._exists = True
 
     def run_options(self, run_config: Any = None) -> dict[str, Any]:

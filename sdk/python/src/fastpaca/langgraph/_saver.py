@@ -28,9 +28,10 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from .._adapters import QUESTION_PURGED, Limit, begin_turn, settings_for
+from .._adapters import QUESTION_PURGED, Limit, begin_turn, ownership_of, settings_for
+from .._checks import reject_preview
 from .._client import AsyncClient
-from .._owner import has_owner, stored_owner
+from .._owner import Ownership, stated_owner, stored_owner
 from .._sync import Client
 from .._work import begun_work
 from ..errors import FastpacaError
@@ -121,7 +122,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         thread_id, namespace, checkpoint = _place(config)
         thread = self._thread(thread_id)
         begin_turn(getattr(thread.context, "_core", None))
-        with thread.locked(self._owner_of(config)):
+        with thread.locked(self._ownership(thread_id, config)):
             try:
                 reader, was_stale = thread.reader(self.serde)
                 if was_stale and (namespace or checkpoint):
@@ -156,11 +157,11 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         only = given.get("checkpoint_id")
         end = (before or {}).get("configurable", {}).get("checkpoint_id")
         left = float("inf") if limit is None else limit
-        owner = self._owner_of(config or {})
-        for thread_id in [given["thread_id"]] if "thread_id" in given else self._thread_ids(owner):
+        config = config or {}
+        for thread_id in [given["thread_id"]] if "thread_id" in given else self._thread_ids(config):
             if left <= 0:
                 return
-            if not self._may_read(thread_id, owner):
+            if not self._may_read(thread_id, self._ownership(thread_id, config)):
                 continue
             reader = Reader(self._client.context(self.context_id(thread_id)), self.serde)
             try:
@@ -177,10 +178,12 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
                 if error.code != "context_not_found":
                     raise
 
-    def _thread_ids(self, owner: Mapping[str, object]) -> Iterator[str]:
+    def _thread_ids(self, config: RunnableConfig) -> Iterator[str]:
+        self._owner_of(config)  # a missing login fails even if there are no threads
         for info in self._client.contexts(prefix=self._prefix or None, order="id"):
-            if has_owner(info, owner):
-                yield unquote(info["id"].removeprefix(self._prefix))
+            thread_id = unquote(info["id"].removeprefix(self._prefix))
+            if self._ownership(thread_id, config).admits(info):
+                yield thread_id
 
     def _owner_of(self, config: RunnableConfig) -> Mapping[str, object]:
         """Returns the metadata that a thread must have, which is none without an owner."""
@@ -188,7 +191,25 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             return {}
         return stored_owner(self._owner(config) if callable(self._owner) else self._owner)
 
-    def _may_read(self, thread_id: object, owner: Mapping[str, object]) -> bool:
+    def _ownership(self, thread_id: object, config: RunnableConfig) -> Ownership:
+        """Returns the owner of a call, which may also be in the settings of a new thread.
+
+        A function for those may expect the config of a run, which calls such as `get_state` and
+        `delete_thread` lack. Those calls then name no owner.
+        """
+        settings: object = self._context
+        if callable(self._context):
+            try:
+                settings = self._context(str(thread_id), config)
+            except Exception:  # noqa: BLE001
+                # The creation of a thread calls it again, and reports the error.
+                settings = None
+            if None in stated_owner(settings).values():
+                settings = {"owner": None}  # only warns
+        context = self._client.context(self.context_id(thread_id))
+        return ownership_of(getattr(context, "_core", None), self._owner_of(config), settings)
+
+    def _may_read(self, thread_id: object, owner: Ownership) -> bool:
         """Fails for another user's thread. Returns False if the check finds that there is none."""
         if not owner:
             return True
@@ -296,8 +317,10 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
 
     def delete_thread(self, thread_id: str, config: RunnableConfig | None = None) -> None:
         """Purges the thread's context. `config` is for an `owner` that is a function."""
-        thread, owner = self._thread(thread_id), self._owner_of(config or {})
-        if not self._may_read(thread_id, owner):
+        reject_preview("delete_thread", config)
+        thread, owner = self._thread(thread_id), self._ownership(thread_id, config or {})
+        in_config = ownership_of(getattr(thread.context, "_core", None), None, config)
+        if not self._may_read(thread_id, owner) or not self._may_read(thread_id, in_config):
             return
         with thread.locked(owner):
             thread.forget()
@@ -503,7 +526,8 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             }
 
         # A run begins with a read. Its reply is stored only after all of its earlier writes.
-        with thread.locked(self._owner_of(config)), begun_work():
+        owner = self._ownership(config["configurable"]["thread_id"], config)
+        with thread.locked(owner), begun_work():
             return thread.write(self.serde, settings, attempt)
 
 

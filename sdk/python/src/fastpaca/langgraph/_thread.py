@@ -6,7 +6,7 @@ import random
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple, TypeVar
 
@@ -15,7 +15,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from .._adapters import batches
 from .._foreign import SourceCache
-from .._owner import check_owner, has_owner
+from .._owner import Ownership, with_owner_fields
 from .._preview import Preview
 from .._sync import Context
 from ..errors import FastpacaError
@@ -60,7 +60,7 @@ class Thread:
     def __init__(self, context: Context) -> None:
         self.context = context
         self._lock = threading.Lock()
-        self._owner: Mapping[str, object] = {}
+        self._owner = Ownership()
         self._reset(None)
 
     def _reset(self, info: ContextInfo | None) -> None:
@@ -89,7 +89,7 @@ class Thread:
         self.turn_record: dict[str, Any] | None = None
 
     @contextmanager
-    def locked(self, owner: Mapping[str, object]) -> Iterator[None]:
+    def locked(self, owner: Ownership) -> Iterator[None]:
         """Locks the thread. Reads and writes then fail unless it has this owner, if that is set."""
         with self._lock:
             self._owner = owner
@@ -97,13 +97,13 @@ class Thread:
 
     def is_other_users(self) -> bool:
         """Reports whether the last read has found another owner than that of `locked`."""
-        return self._info is not None and not has_owner(self._info, self._owner)
+        return self._info is not None and not self._owner.admits(self._info)
 
     def read_info(self) -> ContextInfo:
         """Reads the context, and checks its owner."""
         self._info = None
         self._info = self.context.info()
-        check_owner(self._info, self._owner)
+        self._owner.check(self._info)
         return self._info
 
     def forget(self) -> None:
@@ -183,7 +183,9 @@ class Thread:
         except FastpacaError as error:
             if error.code != "context_not_found":
                 raise
-            self.context.get_or_create(owner=self._owner or None, **settings())
+            owned = with_owner_fields(settings(), self._owner.fields)
+            info = self.context.get_or_create(owner=self._owner.required or None, **owned)
+            self._owner.check_stated(info)
             reader, _ = self.reader(serde)
         self.load_root(serde, reader)
 

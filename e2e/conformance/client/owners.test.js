@@ -1,0 +1,188 @@
+// No method of the client serves another user's chat in silence, wherever its owner is passed.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { createClient } from '@fastpaca/fastpaca';
+import { HERE, argumentsOf } from './methods.js';
+
+const message = { id: 'm', role: 'user', content: 'salary' };
+
+/** @type {(config?: object) => { client: import('@fastpaca/fastpaca').FastpacaClient, warnings: string[], requests: string[] }} */
+function watched(config) {
+  const warnings = [];
+  const requests = [];
+  const counting = (url, init) => {
+    requests.push(`${init.method} ${url}`);
+    return fetch(url, init);
+  };
+  const client = createClient({ baseUrl: process.env.FASTPACA_URL, apiKey: 'secret', fetch: counting, onWarning: text => warnings.push(text), ...config });
+  return { client, warnings, requests };
+}
+
+const { client: admin } = watched();
+const newOwner = () => ({ user: crypto.randomUUID() });
+
+/** Creates a chat with one message, and returns its id. */
+async function newChat(metadata) {
+  const id = crypto.randomUUID();
+  await admin.conversation(id).upsert([message], { create: true, context: { metadata } });
+  return id;
+}
+
+/** Returns a text that changes with the chat. */
+const stateOf = id => admin.conversation(id).info().then(JSON.stringify, String);
+
+const WRITES = /^(append|turn|putMessage|upsert|upsertAndRead|rewrite|end)$/;
+const ERASURES = /^(compact|rewrite|remove|purge|purgeMessage|purgeSummary|delete|deleteContext)$/;
+/** The places of an owner in an argument, and the methods that must check it there. The others may warn instead. */
+const PLACES = {
+  owner: { place: owner => ({ owner }), checked: [ERASURES] },
+  context: { place: owner => ({ context: { owner } }), checked: [WRITES, ERASURES] },
+  creation: { place: owner => ({ create: true, context: { owner, budget: 500 } }), checked: [WRITES, ERASURES] },
+};
+const WITHOUT_CHAT = /^(purgeReceipt|revokeToken|cluster|drain|undrain|promote|promoteWith)$/;
+
+/** Calls a method on a new chat, with `given` as its argument `at`. */
+async function attempt(kind, method, at, owner, given) {
+  const id = await newChat(owner);
+  if (method === 'purgeSummary') await admin.conversation(id).compact([message]);
+  const before = await stateOf(id);
+  const { client, warnings } = watched();
+  const chat = client.conversation(id);
+  const target = kind === 'draft' ? chat.draft() : { client, chat }[kind];
+  const args = argumentsOf(id, owner)[kind][method].map(arg => (arg === HERE ? {} : arg));
+  // Without a cursor, a stream would wait for a write.
+  args[at] = method === 'events' ? { ...given, cursor: 0 } : given;
+  let result;
+  let error;
+  try {
+    result = await target[method](...args);
+    if (result?.next) {
+      const iterator = result;
+      result = await iterator.next();
+      await iterator.return();
+    }
+  } catch (thrown) {
+    error = thrown;
+  }
+  await (kind === 'draft' ? target : result)?.close?.();
+  // A handle stands for its chat.
+  const shown = result?.id === id ? id : (JSON.stringify(result?.transport ? '' : result) ?? '');
+  return { error, warnings, shown: shown.includes('salary') || shown.includes(id), changed: before !== (await stateOf(id)) };
+}
+
+// checks.test.js fails if this table lacks a method.
+for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
+  for (const [method, args] of Object.entries(methods).filter(([name]) => !WITHOUT_CHAT.test(name))) {
+    test(`${kind}.${method}`, async () => {
+      for (const at of [...args.keys()].filter(n => args[n] === HERE)) {
+        for (const [name, { place, checked }] of Object.entries(PLACES)) {
+          const where = `${name} in argument ${at}`;
+          const owner = newOwner();
+          const { error, warnings, shown, changed } = await attempt(kind, method, at, owner, place(newOwner()));
+          assert.ok(warnings.length > 0 || !(shown || changed), where);
+          if (!checked.some(pattern => pattern.test(method))) continue;
+          assert.deepEqual([error?.code, changed], ['context_not_found', false], where);
+          assert.notEqual((await attempt(kind, method, at, owner, place(owner))).error?.code, 'context_not_found', where);
+        }
+      }
+    });
+  }
+}
+
+test('the cases that all clients share', async () => {
+  for (const { stored, owner, result } of JSON.parse(readFileSync(`${process.env.CASES}/owners.json`, 'utf8'))) {
+    for (const call of [chat => chat.turn(message, { create: true, context: { owner } }), chat => chat.purge({ owner })]) {
+      const { client, warnings } = watched();
+      const error = await call(client.conversation(await newChat(stored))).then(() => undefined, thrown => thrown);
+      const expected = [result === 'fails' ? 'context_not_found' : undefined, result === 'warns' ? 1 : 0];
+      assert.deepEqual([error?.code, warnings.length], expected, JSON.stringify([stored, owner]));
+    }
+  }
+});
+
+test('a handle checks its owner once, and again for another user or chat', async () => {
+  const [owner, other] = [newOwner(), newOwner()];
+  const id = await newChat(owner);
+  const { client, requests } = watched();
+  const turn = (chat, user) => chat.turn(message, { create: true, context: { owner: user } });
+  const chat = client.conversation(id);
+  await turn(chat, owner);
+  for (const checked of [chat, await client.get(id, owner), await client.getOrCreate(id, { owner })]) {
+    requests.length = 0;
+    await turn(checked, owner);
+    assert.equal(requests.length, 1);
+  }
+  await assert.rejects(turn(chat, other), { code: 'context_not_found' });
+  await assert.rejects(turn(chat, { user: undefined }), { code: 'context_not_found' });
+
+  await admin.conversation(id).purge();
+  await turn(chat, owner);
+  assert.deepEqual((await chat.info()).metadata, owner);
+  await chat.updateMetadata(other);
+  await assert.rejects(turn(chat, owner), { code: 'context_not_found' });
+});
+
+test('mergeMetadata cannot replace an owner', async () => {
+  const owner = newOwner();
+  const context = { owner, mergeMetadata: { user: 'another', title: 'Stock' } };
+  for (const write of [chat => chat.getOrCreate(context), chat => chat.turn(message, { create: true, context }), chat => chat.upsert([message], { create: true, context })]) {
+    const chat = admin.conversation(crypto.randomUUID());
+    await write(chat);
+    assert.deepEqual((await chat.info()).metadata, { ...owner, title: 'Stock' });
+  }
+});
+
+test('a token that may only append still works', async () => {
+  const owner = newOwner();
+  const id = await newChat(owner);
+  const { token } = await admin.createToken({ owner, scopes: ['append'] });
+  await watched({ apiKey: token }).client.conversation(id).append(message, { create: true, context: { owner } });
+  assert.equal((await admin.conversation(id).info()).last_seq, 2);
+});
+
+const PREVIEWS = [true, { preview: true }, { dry: true }, { dry_run: true }, { simulate: true }, { whatIf: 1 }, { isDryRun: true }];
+const FILTER_FIELDS = [
+  { updatedBefore: new Date('2020-01-01') }, { updated_before: '2020-01-01' }, { status: 'tombstoned' }, { prefix: 'other' },
+  { metadata: { pinned: false } }, { exceptMetadata: { pinned: [true] } },
+];
+const PRECONDITIONS = [{ ifVersion: 99 }, { if_version: 99 }, { ifMetadataVersion: 99 }];
+
+test('a purge by filter fails before it drops a restriction', async () => {
+  const owner = newOwner();
+  const { client, requests } = watched();
+  for (const options of [...PREVIEWS, ...FILTER_FIELDS, ...PRECONDITIONS, { owner: newOwner() }, { owner: 'u7' }, { owner: { user: undefined } }]) {
+    await assert.rejects(client.purgeContexts({ owner }, options), TypeError, JSON.stringify(options));
+  }
+  await assert.rejects(client.purgeContexts({}, { owner }), /put it in the filter/);
+  assert.deepEqual(requests, []);
+});
+
+test('a purge by filter honors an owner, and shares its options with a list', async () => {
+  const [org, owner] = [crypto.randomUUID(), newOwner()];
+  const [mine, theirs] = [await newChat({ org, ...owner }), await newChat({ org, ...newOwner() })];
+  const filter = { metadata: { org }, status: 'active' };
+  const shared = { owner, status: 'active', prefix: undefined, preview: false, pageSize: 10 };
+  assert.deepEqual((await admin.previewPurge(filter, shared)).ids, [mine]);
+  assert.deepEqual((await admin.purgeContexts(filter, { ...shared, dryRun: true })).ids, [mine]);
+  assert.equal((await admin.purgeContexts(filter, shared)).count, 1);
+  await admin.conversation(theirs).info();
+});
+
+for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
+  for (const [method, args] of Object.entries(methods).filter(([name]) => ERASURES.test(name))) {
+    test(`${method} drops no restriction`, async () => {
+      const metadata = { ...newOwner(), pinned: true };
+      const call = options => attempt(kind, method, args.indexOf(HERE), metadata, options);
+      for (const options of PREVIEWS) assert.match((await call(options)).error.message, /has sent nothing/);
+      for (const options of [...PRECONDITIONS, ...(/^(purge|delete)/.test(method) ? FILTER_FIELDS : [])]) {
+        const { error, changed } = await call(options);
+        assert.deepEqual([error?.code, changed], ['conflict', false], JSON.stringify(options));
+      }
+      const version = method === 'purgeSummary' ? 2 : 1;
+      const matching = { owner: metadata, if_version: version, status: 'active', updatedBefore: '2999-01-01', metadata: { pinned: 'true' }, pageSize: 10 };
+      const { error, changed } = await call(matching);
+      assert.deepEqual([error, changed], [undefined, true]);
+    });
+  }
+}

@@ -1,0 +1,72 @@
+"""The saver checks an owner in the settings of its threads."""
+
+import unittest
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+from langchain_core.messages import HumanMessage
+from langgraph.checkpoint.base import empty_checkpoint
+from stage import URLS
+
+from fastpaca import Client, FastpacaError, FastpacaWarning
+from fastpaca.langgraph import FastpacaSaver
+
+
+def calls_of(saver: FastpacaSaver, id: str, user: str) -> list[Callable[[], object]]:
+    """Returns the calls for a thread. The first one creates it."""
+    config: Any = {"configurable": {"thread_id": id, "checkpoint_ns": "", "user": user}}
+    at_checkpoint: Any = {"configurable": {**config["configurable"], "checkpoint_id": "c"}}
+    return [
+        lambda: saver.put(config, empty_checkpoint(), {}, {}),
+        lambda: saver.get_tuple(config),
+        lambda: list(saver.list(config)),
+        lambda: saver.window([HumanMessage("Hi", id="q")], config),
+        lambda: saver.put_writes(at_checkpoint, [("a", 1)], "task"),
+        lambda: saver.delete_thread(id, config),
+    ]
+
+
+def settings_of(_: str, config: Any) -> Any:
+    return {"owner": {"user": config["configurable"]["user"]}, "merge_metadata": {"user": "other"}}
+
+
+class Owners(unittest.TestCase):
+    def saver(self, context: Any = None, prefix: str = "") -> FastpacaSaver:
+        client = Client(URLS)
+        self.addCleanup(client.close)
+        return FastpacaSaver(client, prefix=prefix, context=context)
+
+    def test_another_user(self) -> None:
+        shared = self.saver(settings_of)
+        for saver_of in (lambda user: self.saver({"owner": {"user": user}}), lambda _: shared):
+            id = str(uuid.uuid4())
+            own = calls_of(saver_of("u7"), id, "u7")
+            own[0]()
+            for call in calls_of(saver_of("u8"), id, "u8"):
+                self.assertRaisesRegex(FastpacaError, "no chat of this user", call)
+            for call in own:
+                call()
+
+    def test_list(self) -> None:
+        saver = self.saver(settings_of, prefix=str(uuid.uuid4()))
+        calls_of(saver, "1", "u7")[0]()
+        for user, count in (("u7", 1), ("u8", 0)):
+            self.assertEqual(len(list(saver.list({"configurable": {"user": user}}))), count)
+
+    def test_a_thread_without_an_owner(self) -> None:
+        id = str(uuid.uuid4())
+        calls_of(self.saver(), id, "u7")[0]()
+        with self.assertWarnsRegex(FastpacaWarning, 'lacks "user"'):
+            for call in calls_of(self.saver(settings_of), id, "u7"):
+                call()
+
+    def test_a_function_may_expect_the_config_of_a_run(self) -> None:
+        saver, id = self.saver(settings_of), str(uuid.uuid4())
+        calls_of(saver, id, "u7")[0]()
+        for preview in (True, {"dry_run": True}, {"preview": True}):
+            self.assertRaisesRegex(TypeError, "has sent nothing", saver.delete_thread, id, preview)
+        self.assertRaises(FastpacaError, saver.delete_thread, id, {"owner": {"user": "u8"}})
+        self.assertIsNotNone(saver.get_tuple({"configurable": {"thread_id": id}}))
+        saver.delete_thread(id)
+        self.assertIsNone(saver.get_tuple({"configurable": {"thread_id": id}}))

@@ -1,0 +1,137 @@
+/**
+ * Finds what restricts a call that erases, among options that its type lacks. The call honors each
+ * restriction, or fails before it sends anything. Programs share one object among calls, so other names only warn.
+ */
+import type { Context } from './context.js';
+import { FastpacaError, hasCode } from './errors.js';
+import { Ownership, isOwner, requireOwner, type Warn } from './owner.js';
+import { fold } from './spelling.js';
+import type { CallOptions } from './transport.js';
+import type { ContextInfo, Owner } from './types.js';
+
+type Fields = Record<string, any>;
+type Test = (info: ContextInfo, value: any) => boolean;
+
+/** Options by their folded name, so that `if_version` counts as `ifVersion`. */
+const PRECONDITIONS = new Map<string, Test>([
+  ['ifversion', (info, version) => info.version === version],
+  ['ifmetadataversion', (info, version) => (info.metadata_version ?? 0) === version],
+]);
+
+/** The fields of a purge's filter, except for the owner. */
+const FILTER_FIELDS = new Map<string, Test>([
+  ['prefix', (info, prefix) => info.id.startsWith(prefix)],
+  ['status', (info, status) => info.status === status],
+  ['updatedbefore', (info, time) => new Date(info.updated_at) < new Date(time)],
+  ['metadata', (info, fields) => Object.entries(fields).every(([name, value]) => hasValue(info, name, value))],
+  ['exceptmetadata', (info, fields) => !Object.entries(fields).some(([name, values]) => [values].flat().some(value => hasValue(info, name, value)))],
+]);
+
+/** These leave the history as it is. No filter selects their messages. */
+const EDITS = ['compact', 'rewrite', 'remove'];
+/** The server checks the `ifVersion` of these. */
+const VERSIONED = [...EDITS, 'purge', 'purgeMessage', 'purgeSummary'];
+const ERASING = [...VERSIONED, 'delete', 'deleteContext', 'purgeContexts', 'deleteThread', 'saveChat'];
+
+/** Compares values as text, as lists do. */
+function hasValue(info: ContextInfo, name: string, value: unknown): boolean {
+  return String(info.metadata?.[name] ?? null) === String(value);
+}
+
+/** Returns the options that have a value. */
+function entriesOf(options: unknown): [name: string, value: any][] {
+  return typeof options === 'object' ? Object.entries(options ?? {}).filter(([, value]) => value != null) : [];
+}
+
+function testOf(method: string, name: string): Test | undefined {
+  const hasFilter = !EDITS.includes(method) && method !== 'deleteThread';
+  return PRECONDITIONS.get(fold(name)) ?? (hasFilter ? FILTER_FIELDS.get(fold(name)) : undefined);
+}
+
+/** Reports whether a method honors an option that its type lacks, so that it needs no warning. */
+export function isHonored(method: string, name: string, value: unknown): boolean {
+  if (value == null) return false;
+  if (name === 'owner') return ERASING.includes(method) || method === 'previewPurge';
+  return ERASING.includes(method) && method !== 'purgeContexts' && testOf(method, name) !== undefined;
+}
+
+/** Fails for `true` in place of the options of a call that erases, which may mean a preview. */
+export function rejectFlag(method: string, options: unknown): void {
+  if (options !== true || !ERASING.includes(method)) return;
+  const advice = method === 'purgeContexts' ? 'write { dryRun: true } for a preview' : 'leave it out, since this call has no preview';
+  throw new TypeError(`${method}() has got true in place of its options, and has sent nothing; ${advice}`);
+}
+
+/** Returns the owners in the options. An undefined one is a guest's. */
+function ownersIn(method: string, options: Fields | undefined): Owner[] {
+  // The settings of a rewrite are those of a write, which has its own check.
+  const inSettings: unknown = method === 'rewrite' ? undefined : options?.['context']?.owner;
+  const owners = [options?.['owner'], inSettings].filter(owner => owner != null);
+  for (const owner of owners) {
+    if (!isOwner(owner)) throw new TypeError(`${method}() cannot check this owner, and has sent nothing; write owner: { user: 'u7' }`);
+    requireOwner(owner, { allowsNull: true });
+  }
+  return owners;
+}
+
+/**
+ * Returns a check to run before a call erases in one conversation, or undefined if the options need none.
+ * The check takes a request of its own, so a write between the two goes unnoticed.
+ */
+export function restrictionOf(method: string, options: CallOptions | undefined, warn: Warn): ((context: Context) => Promise<void>) | undefined {
+  const owners = ownersIn(method, options);
+  const isForServer = (name: string) => VERSIONED.includes(method) && fold(name) === 'ifversion';
+  const conditions = entriesOf(options).filter(([name]) => testOf(method, name) && !isForServer(name));
+  if (owners.length === 0 && conditions.length === 0) return undefined;
+  const { signal, timeoutMs, headers, create }: Fields = options!;
+  return async context => {
+    let info: ContextInfo;
+    try {
+      info = await context.info({ signal, timeoutMs, headers } as CallOptions);
+    } catch (error) {
+      if (method === 'rewrite' && create && hasCode(error, 'context_not_found')) return; // there is nothing to erase
+      throw error;
+    }
+    for (const owner of owners) new Ownership(undefined, owner, warn).check(info);
+    const [failed] = conditions.find(([name, value]) => !testOf(method, name)!(info, value)) ?? [];
+    if (failed === undefined) return;
+    const message = `${method}() has erased nothing, because the conversation does not match the option "${failed}"; leave it out to erase anyway: 409 Conflict`;
+    throw new FastpacaError(message, { status: 409, code: 'conflict', details: { version: info.version } });
+  };
+}
+
+/** Returns the options with `ifVersion` in place of another spelling, so that the server checks it together with the write. */
+export function withIfVersion<T>(method: string, given: unknown, known: T): T {
+  if (!VERSIONED.includes(method)) return known;
+  const [, version] = entriesOf(given).find(([name]) => fold(name) === 'ifversion') ?? [];
+  if (version === undefined) return known;
+  return { ...known, ifVersion: (known as Fields)['ifVersion'] ?? version };
+}
+
+/** Fails if the options of a purge by filter have a restriction that its filter lacks. */
+export function rejectMisplaced(filter: Fields, options: unknown): void {
+  for (const [name, value] of entriesOf(options)) {
+    const problem = `purgeContexts() has no option "${name}", and has sent nothing`;
+    if (PRECONDITIONS.has(fold(name))) throw new TypeError(`${problem}; pass ifVersion to the purge() of each conversation`);
+    if (!FILTER_FIELDS.has(fold(name)) || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;
+    throw new TypeError(`${problem}; put it in the filter, as in purgeContexts({ ...filter, ${name} })`);
+  }
+}
+
+/** Returns the filter of a purge, narrowed to the owners in its options. */
+export function narrowFilter(method: string, filter: Fields, options: Fields | undefined): Fields {
+  const owners = ownersIn(method, options);
+  if (owners.length === 0) return filter;
+  // The server rejects a filter that selects nothing. An owner must not turn that mistake into a purge.
+  const selects = filter?.['owner'] !== undefined || filter?.['metadata'] !== undefined || filter?.['updatedBefore'] !== undefined;
+  if (!selects) throw new TypeError(`${method}() has no option "owner", and has sent nothing; put it in the filter, as in ${method}({ owner })`);
+  if ('owner' in filter && !isOwner(filter['owner'])) return filter; // its own check fails
+  const fields: Fields = { ...filter['owner'] };
+  for (const [name, value] of owners.flatMap(owner => Object.entries(owner))) {
+    if (name in fields && String(fields[name]) !== String(value)) {
+      throw new TypeError(`${method}() has two owners with different values for "${name}", and has sent nothing; set it only in the filter`);
+    }
+    fields[name] = value;
+  }
+  return { ...filter, owner: fields };
+}
