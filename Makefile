@@ -19,7 +19,7 @@ FUZZTIME ?= 30s
 .PHONY: test test-mac lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
 .PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e e2e-and-archive sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
-.PHONY: test-earlier test-image test-image-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
+.PHONY: test-earlier test-image test-image-deps test-nomad test-nomad-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
 .NOTPARALLEL:
 
@@ -165,7 +165,7 @@ test-e2e: e2e-and-archive integration jepsen-short ## all that needs the binary 
 
 test-all: test lint test-mac test-full test-race test-e2e ## the six tiers above, as CI runs them
 
-test-long: upgrade-all jepsen planted sim searches test-earlier test-image ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, the image
+test-long: upgrade-all jepsen planted sim searches test-earlier test-image test-nomad ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, the image, Nomad
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -221,6 +221,12 @@ test-image: build $(REPORTER) ## the image and the Compose file under Podman; ne
 test-image-deps: ## install Podman and Docker Compose
 	.ci/install-packages image
 	deploy/tools/compose.sh install
+
+test-nomad: build $(REPORTER) ## the job of deploy/nomad under a real Nomad; needs make test-nomad-deps and root
+	nomad="$$(deploy/tools/nomad.sh path)" && FASTPACA_TEST_NOMAD="$$nomad" $(SUITE) ./deploy -run '^TestNomad$$'
+
+test-nomad-deps: ## install Nomad
+	deploy/tools/nomad.sh install
 
 SEARCH = $(STATIC) $(GO) test -count=1 -timeout 1h
 searches: ## property tests with more seeds than make test-full

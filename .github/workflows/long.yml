@@ -24,7 +24,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: make test-deps test-image-deps
+      - run: make test-deps test-image-deps test-nomad-deps
       - run: make test-long --keep-going
       - uses: actions/upload-artifact@v4
         if: failure()
