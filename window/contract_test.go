@@ -277,9 +277,8 @@ func (c *transcript) lostDialogue(g *got, budget uint64, applied map[string]int)
 			}
 		}
 	}
-	isUncovered := func(question int) bool { return question >= c.covered }
-	if slices.ContainsFunc(g.noted, isUncovered) && !slices.ContainsFunc(c.msgs, written.isTool) {
-		return "a chat without tools has lost a reply"
+	if !slices.ContainsFunc(c.msgs, written.isTool) {
+		return c.lostPlainDialogue(g, budget, applied)
 	}
 	// A policy may have removed the steps that are not served, and left a chat without tools.
 	limited := c.limit > 0 && n-c.covered > c.limit
@@ -348,6 +347,56 @@ func (c *transcript) lostDialogue(g *got, budget uint64, applied map[string]int)
 			applied["the dialogue fills its room"]++
 			skipped = true
 		}
+	}
+	return ""
+}
+
+// lostPlainDialogue is lostDialogue for a chat without tools. Only a message above the budget leaves a gap there.
+func (c *transcript) lostPlainDialogue(g *got, budget uint64, applied map[string]int) string {
+	n := len(c.msgs)
+	running := c.questionBefore(n)
+	oversized := running - 1
+	for oversized >= c.covered && c.msgs[oversized].tokens <= budget {
+		oversized--
+	}
+	// tail is the first question after the newest oversized message.
+	tail := oversized + 1
+	for c.msgs[tail].role != asQuestion && tail < running {
+		tail++
+	}
+	isUncovered := func(question int) bool { return question >= c.covered }
+	if oversized < c.covered || c.lacks(g, tail, n) {
+		if slices.ContainsFunc(g.noted, isUncovered) {
+			return "a chat without tools has lost a reply"
+		}
+		return ""
+	}
+	if c.limit > 0 && n-c.covered > c.limit {
+		return "" // the dialogue leaves before the limit reaches it
+	}
+
+	// If all the dialogue that is small enough for the share fits, none of it is missing.
+	aim := budget - budget*uint64(math.Round(100-100*c.keep))/100
+	share := min(budget*30/100, aim/2)
+	var lost []int
+	var lostTokens uint64
+	for end := tail; c.questionBefore(end) >= c.covered; end = c.questionBefore(end) {
+		question := c.questionBefore(end)
+		if c.msgs[question].tokens+message.ReplyStandInTokens > share {
+			continue
+		}
+		lostTokens += c.missingTokens(g, question, question+1) + message.ReplyStandInTokens
+		if c.tokens(question+1, end) <= share+message.ReplyStandInTokens {
+			lostTokens += c.missingTokens(g, question+1, end)
+		}
+		if g.has(question) {
+			applied["a question outlasts an oversized message"]++
+		} else {
+			lost = append(lost, question)
+		}
+	}
+	if len(lost) > 0 && g.Used+lostTokens <= aim {
+		return fmt.Sprintf("the oversized message at %d hides the questions at %v", oversized, lost)
 	}
 	return ""
 }
@@ -426,6 +475,7 @@ func TestContract(t *testing.T) {
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
 		"a message exceeds the share", "a note stands for a reply", "a question outlasts a newer one",
 		"the dialogue outlasts 1,000 steps", "the dialogue fills its room", "a lone question goes",
+		"a question outlasts an oversized message",
 	} {
 		require.Greater(t, applied[rule], int(seeds(240)/24), "the generator hardly reaches this case: %s", rule)
 	}

@@ -137,17 +137,19 @@ func runAgent(k *editor, ceiling uint64, tasks, steps int, size uint32, what str
 func TestThinkingStaysValidAmongLargeMessages(t *testing.T) {
 	sent := 0
 	for seed := range seeds(100) {
-		sent += thinkAmongLargeMessages(t, seed, false)
-		thinkAmongLargeMessages(t, seed, true)
+		sent += thinkAmongLargeMessages(t, seed, false, 1)
+		thinkAmongLargeMessages(t, seed, true, 1)
+		thinkAmongLargeMessages(t, seed, false, 3)
 	}
 	for _, seed := range []uint64{1780, 7023} { // the only cleared result is in a first step, far before the tail
-		thinkAmongLargeMessages(t, seed, false)
+		thinkAmongLargeMessages(t, seed, false, 1)
 	}
 	require.Greater(t, sent, 20*int(seeds(100)))
 }
 
-// thinkAmongLargeMessages runs one conversation, and returns the number of thinking blocks sent.
-func thinkAmongLargeMessages(t *testing.T, seed uint64, stopsEarly bool) int {
+// thinkAmongLargeMessages runs one conversation, and returns the number of thinking blocks sent. A large
+// message has up to so many budgets.
+func thinkAmongLargeMessages(t *testing.T, seed uint64, stopsEarly bool, budgets uint32) int {
 	rng := rand.New(rand.NewPCG(seed, 37))
 	put := randomSettings(rng, state.Strategy(seed%4))
 	put.Policy.Summarize = put.Policy.Strategy == state.Budget
@@ -155,12 +157,12 @@ func thinkAmongLargeMessages(t *testing.T, seed uint64, stopsEarly bool) int {
 	a.stopsEarly = stopsEarly
 	a.size = func(usual uint32) uint32 {
 		if rng.IntN(10) == 0 {
-			usual = uint32(put.TokenBudget)
+			usual = budgets * uint32(put.TokenBudget)
 		}
 		return 1 + rng.Uint32N(usual)
 	}
 	summarize := func() {
-		if v := a.view(); seed%8 >= 4 && rng.IntN(10) == 0 {
+		if v := a.view(); seed%8 >= 4 && rng.IntN(10) == 0 && v.Ext.Origin() <= v.Last {
 			a.storeSummary(v.Ext.Origin()+rng.Uint64N(v.Last+1-v.Ext.Origin()), 1+rng.Uint64N(put.TokenBudget/4))
 		}
 	}

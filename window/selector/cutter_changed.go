@@ -24,15 +24,17 @@ func (s *cutter) noteRoles(c candidate) {
 			s.noteChange(s.after(s.opt.LastCut)) // the limit may just have removed the last tool step
 		}
 	}
-	if !c.amongTools {
+	if !c.hasDialogue {
 		return
 	}
-	// Until its first tool step, the chat was cut as one without any.
-	tool := s.s.Up(s.toolsFrom(c.line))
-	for tool < q.newestTool && !s.isToolStep(tool) {
-		tool = s.s.Up(tool + 1)
+	if c.amongTools {
+		// Until its first tool step, the chat was cut as one without any.
+		tool := s.s.Up(s.toolsFrom(c.line))
+		for tool < q.newestTool && !s.isToolStep(tool) {
+			tool = s.s.Up(tool + 1)
+		}
+		s.noteChange(tool + 1)
 	}
-	s.noteChange(tool + 1)
 
 	_, since := s.limitFloor()
 	s.noteChange(since)

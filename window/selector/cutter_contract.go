@@ -12,6 +12,7 @@ import "slices"
 //  4. Every response tells how many messages were left out.
 //  5. The earlier dialogue outlasts tool steps up to its share, and takes the room below the aim
 //     that whole steps cannot fill. Questions come before replies, and what does not fit is skipped.
+//     Without tool steps, it takes the room that a message above the ceiling leaves free.
 //
 // chooseCut keeps rule 1, layOut rules 2 and 5, and package window rule 4. The lines of the grid must
 // not move, so they know nothing of the room that a large message leaves behind. widen fills that.

@@ -42,10 +42,10 @@ type dialogueSearch struct {
 	start   windowStart
 	counted uint64 // the place of the oldest exchange that has counted
 	seen    uint64 // that of the oldest that it has looked at, or 0 if the window had no more
-	tooOld  bool   // that one was beyond dialogueReach
+	tooOld  bool   // that one was before oldestDialogue
 }
 
-// holds reports whether the search would be the same with another start and dialogueReach.
+// holds reports whether the search would be the same with another start and oldestDialogue.
 func (d *dialogueSearch) holds(start windowStart, oldest uint64) bool {
 	if oldest > d.counted || d.tooOld && oldest <= d.seen {
 		return false
@@ -62,7 +62,7 @@ func (s *cutter) addKnownDialogue(c *candidate, end int, allowance uint64) {
 	}
 	key := s.dialogueKey(end, allowance)
 	start := s.windowStart()
-	oldest := s.dialogueReach(c.start)
+	oldest := s.oldestDialogue(c)
 	known := m.dialogues.find(&key, start, oldest)
 	if known != nil && s.restoreDialogue(known.kept) {
 		if s.opt.Reduces() {

@@ -49,7 +49,7 @@ func (s *cutter) addPrevious(e extent, start int, opened bool) {
 // previous exchange. It overwrites s.before.
 func (s *cutter) sizeWith(e extent, start int) uint64 {
 	s.before = s.before[:0]
-	s.addPrevious(e, start, s.search.hasOpening || s.search.newestTool >= 0) // the dialogue may open the window
+	s.addPrevious(e, start, s.search.hasOpening || s.search.dialogueMayOpen)
 	if start == s.search.user {
 		return s.sizeOfCut(cut{-1, start})
 	}

@@ -33,6 +33,7 @@
 //	cutter_previous.go  the forms in which the previous exchange stays
 //	cutter_grid.go      cuts that follow from the messages and the settings alone
 //	cutter_dialogue.go  the questions and final replies that stay before a cut
+//	cutter_oversized.go the dialogue before a message that exceeds the ceiling
 //	cutter_known.go     the dialogue that an earlier read has chosen
 //	cutter_notes.go     the questions that need a note, since all that the model did for them is cut
 //	cutter_lone.go      the questions that go if no note can stand for their replies

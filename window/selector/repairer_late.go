@@ -13,6 +13,7 @@ import (
 // the model might run it again:
 //
 //   - A result that arrives after the conversation went on is served right after its call.
+//     The output of a provider's own tool is part of a reply, and stays where that is.
 //   - Of parallel calls, only those without a result are left out.
 //   - A call or result stays if its counterpart may be a message of an unknown shape
 //     (repairer_unknown.go).
@@ -124,6 +125,20 @@ func (s *repairer) answerLate(pos int, id uint64) int {
 		return last
 	}
 	return -1
+}
+
+// hasHostedOutput reports whether the message at pos is a reply with the output of a tool that the provider
+// runs. An application may also store its own results under the role of the assistant.
+func (s *repairer) hasHostedOutput(pos int) bool {
+	if !s.read(s.s.JSON(pos)) || s.msg.Role != message.RoleAssistant {
+		return false
+	}
+	for i := range s.msg.Parts {
+		if s.msg.Ties(i).Ends {
+			return true
+		}
+	}
+	return false
 }
 
 // dropOpenCalls marks the calls that never got a result.

@@ -66,6 +66,12 @@ func fieldsOf(t *testing.T, word string) string {
 		"result":     `"role":"tool","tool_call_id":"` + ids + `","content":"Found."`,
 		"reasoning":  `"type":"reasoning","id":"rs_1","summary":[]`,
 		"compaction": `"type":"compaction","encrypted_content":"gAAA"`,
+		// Claude's code that the provider runs, and a tool of the application.
+		"program": `"role":"assistant","content":[{"type":"server_tool_use","id":"` + ids + `","name":"code_execution","input":{}}]`,
+		"output": `"role":"assistant","content":[{"type":"code_execution_tool_result","tool_use_id":"` + ids + `","content":{}},` +
+			`{"type":"text","text":"Done."}]`,
+		"use":        `"role":"assistant","content":[{"type":"tool_use","id":"` + ids + `","name":"f","input":{}}]`,
+		"own-result": `"role":"assistant","content":[{"type":"tool_result","tool_use_id":"` + ids + `","content":"7"}]`,
 		// Ollama's calls have no ids.
 		"unnamed-call":   `"role":"assistant","content":"","tool_calls":[{"function":{"name":"f"}}]`,
 		"unnamed-result": `"role":"tool","tool_name":"f","content":"7"`,
