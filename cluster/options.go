@@ -43,6 +43,8 @@ type Options struct {
 	// MayRejoin has a new directory without seeds wait for rejoinWait before it becomes a cluster
 	// of one. If it has replaced the disk of a member, that cluster reaches it, and it joins again.
 	MayRejoin bool
+	// PreviousSecret is nil outside of a rotation; see peer.Config.
+	PreviousSecret *string
 	// TLS is nil without TLS between nodes; see peer.Config.
 	TLS func(host string) *tls.Config
 	// Warnings returns sentences about faults of this node's set-up, for the status. May be nil.

@@ -72,7 +72,10 @@ func (s *Server) admitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 		b.limit += importSlack
 	}
 
-	b.rejection = s.checkBody(h, b)
+	b.rejection = checkTLS(ctx)
+	if b.rejection == nil {
+		b.rejection = s.checkBody(h, b)
+	}
 	if b.rejection != nil {
 		b.chunked = false
 		return fasthttp.RequestConfig{MaxRequestBodySize: 1}

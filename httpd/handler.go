@@ -139,6 +139,9 @@ func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) error {
 		ctx.SetConnectionClose()
 		return store.ErrOverloaded.New(overloadedMessage)
 	}
+	if err := checkTLS(ctx); err != nil {
+		return err
+	}
 	if err := s.checkHost(ctx, w); err != nil {
 		return err
 	}

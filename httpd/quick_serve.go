@@ -18,7 +18,7 @@ import (
 // decides by the head alone: a client without the API key must not make the node read a body.
 func (c *conn) admitQuick() bool {
 	s, h := c.l.s, &c.quick.head
-	if s.draining.Load() || c.reserved || h.size-h.body > s.cfg.MaxBodyBytes || !isJSON(h.contentType) {
+	if s.draining.Load() || c.reserved || c.lacksTLS() || h.size-h.body > s.cfg.MaxBodyBytes || !isJSON(h.contentType) {
 		return false
 	}
 	// The id needs no decoding here. Tokens, keys with limits and all rejections take the slow

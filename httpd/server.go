@@ -114,6 +114,8 @@ type Config struct {
 	Copies feature.Copies
 	// ObserveCall sees each in-process call before it is served, and must not keep its arguments. May be nil.
 	ObserveCall func(method, target, key, body []byte)
+	// RequireTLS rejects plain requests, except health checks. The listener must be peer.SniffTLS.
+	RequireTLS bool
 	// Sealer encrypts the fingerprints of purged messages. If it is nil, none are stored.
 	Sealer *turn.Sealer
 

@@ -21,6 +21,11 @@ import (
 type Config struct {
 	URL     string        // as DATABASE_URL has it (url.go)
 	Timeout time.Duration // of one Put, Read or Migrate, waiting for a connection included; default 30 s
+
+	// CurrentURL returns URL as it is now, of which each new connection takes the login. May be nil.
+	CurrentURL func() (string, error)
+	// LoginRead is told whether that has worked. May be nil.
+	LoginRead func(error)
 }
 
 // Store is an archive.Store in Postgres.
@@ -42,6 +47,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	c.ConnConfig.ConnectTimeout = min(max(c.ConnConfig.ConnectTimeout, 5*time.Second), cfg.Timeout)
+	followLogin(c, &cfg)
 	pool, err := pgxpool.NewWithConfig(context.Background(), c)
 	if err != nil {
 		return nil, fmt.Errorf("DATABASE_URL: %w", err)

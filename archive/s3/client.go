@@ -32,6 +32,11 @@ type Config struct {
 	Timeout  time.Duration // of one Put, Read or Migrate; default 30 s
 	Tries    int           // how often a request is sent before its error counts; default 3: a blip should fail no reader
 	Memory   quota.Plan    // sizes the cache
+
+	// CurrentKeys returns Access, Secret and Session as they are now. May be nil.
+	CurrentKeys func() (Keys, error)
+	// LoginRead is told whether that has worked. May be nil.
+	LoginRead func(error)
 }
 
 // client is the few requests that the adapter makes.
@@ -67,7 +72,7 @@ func newClient(cfg *Config) (*client, error) {
 	if err != nil || u.Host == "" || u.Path != "" && u.Path != "/" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("FASTPACA_S3_ENDPOINT %q: must be https://host[:port] or http://host[:port]", cfg.Endpoint)
 	}
-	creds := credentials.NewStaticV4(cfg.Access, cfg.Secret, cfg.Session)
+	creds := credentials.New(newGivenKeys(cfg))
 	chain := newKeyChain()
 	if cfg.Access == "" {
 		creds = credentials.New(chain)

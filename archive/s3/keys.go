@@ -83,7 +83,7 @@ func (c *keyChain) search(cc *credentials.CredContext) (failures []string, found
 	for i := range c.sources {
 		source := &c.sources[i]
 		keys, err := source.RetrieveWithCredContext(cc)
-		if err == nil && keys.AccessKeyID == "" {
+		if err == nil && (keys.AccessKeyID == "" || keys.SecretAccessKey == "") {
 			err = errNoKeys
 		}
 		if err == nil {
@@ -93,17 +93,19 @@ func (c *keyChain) search(cc *credentials.CredContext) (failures []string, found
 		failures = append(failures, fmt.Sprintf("%s: %v", source.name, err))
 		if source == c.from && c.hasValidKeys() {
 			// Sources refresh well before keys expire. The next source would be another identity.
-			c.retryAt = c.now().Add(refreshBackoff)
+			if !c.keys.Expiration.IsZero() {
+				c.retryAt = c.now().Add(refreshBackoff)
+			}
 			return failures, true
 		}
 	}
 	return failures, false
 }
 
-// hasValidKeys is false for keys without an expiry. Those are in a file, and end when the
-// operator removes them from it.
+// hasValidKeys is true for keys without an expiry. Those are from a file, which is empty or
+// incomplete while it is replaced.
 func (c *keyChain) hasValidKeys() bool {
-	return c.now().Before(c.keys.Expiration)
+	return c.keys.Expiration.IsZero() || c.now().Before(c.keys.Expiration)
 }
 
 // Retrieve implements credentials.Provider.

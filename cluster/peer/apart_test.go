@@ -174,7 +174,7 @@ func TestOldNodesGetNoAnswersApart(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
 	defer server.Close()
-	old := &party{self: Hello{Name: "old"}, secret: secret, entropy: bytes.NewReader(make([]byte, nonceSize))}
+	old := &party{self: Hello{Name: "old"}, secrets: secrets{secret}, entropy: bytes.NewReader(make([]byte, nonceSize))}
 	go func() {
 		hello, _ := expect(server, kindHello)
 		own, _ := old.greeting(laneData)
@@ -182,9 +182,9 @@ func TestOldNodesGetNoAnswersApart(t *testing.T) {
 		_, _ = server.Write(appendFrame(nil, kindChallenge, challenge))
 		_, _ = expect(server, kindProof)
 		said := own.append([]byte{byte(welcome)})
-		_, _ = server.Write(appendFrame(nil, kindWelcome, append(said, old.proof("acceptor", hello, challenge, said)...)))
+		_, _ = server.Write(appendFrame(nil, kindWelcome, append(said, old.secrets.prove("acceptor", hello, challenge, said)...)))
 	}()
-	young := &party{secret: secret, entropy: bytes.NewReader(make([]byte, nonceSize))}
+	young := &party{secrets: secrets{secret}, entropy: bytes.NewReader(make([]byte, nonceSize))}
 	h, err := young.dial(client, laneData)
 	require.NoError(t, err)
 	require.Equal(t, "old", h.Name)

@@ -25,9 +25,9 @@ func TestFrameGolden(t *testing.T) {
 	}
 	hello := g.append(nil)
 	dump(&b, "hello", appendFrame(nil, kindHello, hello))
-	p := party{secret: []byte("secret")}
-	dump(&b, "proof of the dialer", appendFrame(nil, kindProof, p.proof("dialer", hello, []byte("challenge"))))
-	dump(&b, "proof of the acceptor", appendFrame(nil, kindProof, p.proof("acceptor", hello, []byte("challenge"), []byte("welcome"))))
+	p := secrets{[]byte("secret")}
+	dump(&b, "proof of the dialer", appendFrame(nil, kindProof, p.prove("dialer", hello, []byte("challenge"))))
+	dump(&b, "proof of the acceptor", appendFrame(nil, kindProof, p.prove("acceptor", hello, []byte("challenge"), []byte("welcome"))))
 	golden.Equal(t, "frames_v2.txt", []byte(b.String()))
 	var back greeting
 	require.NoError(t, back.decode(hello))

@@ -1,9 +1,6 @@
 package peer
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +22,10 @@ import (
 //
 // The challenge's last byte says what the acceptor understands beyond the protocol's version. Nodes
 // of commit a39b9c2 do not send it, and do not look at it.
+//
+// During a rotation (secrets.go), the dialer's frame has two proofs, if the acceptor says that it understands that. The acceptor
+// proves one secret, which the dialer has proved. Each end checks only against the secrets of its own configuration, so the other
+// end cannot make it accept a further one.
 //
 // A secret that can be guessed can be tried offline by whoever sees a handshake: use a random one of 16 bytes or more.
 
@@ -68,7 +69,7 @@ var (
 // party is one end of a handshake.
 type party struct {
 	self    Hello
-	secret  []byte
+	secrets secrets
 	entropy io.Reader
 
 	// The handshake fills in these two.
@@ -78,21 +79,10 @@ type party struct {
 
 // The bits of a challenge's abilities.
 const (
-	abilityApart = 1 // takes large answers on the answers lane
-	abilityLarge = 2 // takes large requests and appends on the large lane
+	abilityApart     = 1 // takes large answers on the answers lane
+	abilityLarge     = 2 // takes large requests and appends on the large lane
+	abilityTwoProofs = 4 // takes the proofs of two secrets in one frame
 )
-
-// proof computes the HMAC over the label and the parts, each preceded by its length.
-func (p *party) proof(label string, parts ...[]byte) []byte {
-	mac := hmac.New(sha256.New, p.secret)
-	var n [4]byte
-	for _, part := range append([][]byte{[]byte(label)}, parts...) {
-		binary.LittleEndian.PutUint32(n[:], uint32(len(part)))
-		mac.Write(n[:])
-		mac.Write(part)
-	}
-	return mac.Sum(nil)
-}
 
 func (p *party) greeting(l lane) (*greeting, error) {
 	g := &greeting{Hello: p.self, lane: l}
@@ -136,7 +126,8 @@ func (p *party) dial(c io.ReadWriter, l lane) (Hello, error) {
 	if n := len(magic) + 1 + nonceSize; len(challenge) > n {
 		p.abilities = challenge[n]
 	}
-	if _, err := c.Write(appendFrame(nil, kindProof, p.proof("dialer", hello, challenge))); err != nil {
+	offered := p.secrets.offeredTo(p.abilities)
+	if _, err := c.Write(appendFrame(nil, kindProof, offered.prove("dialer", hello, challenge))); err != nil {
 		return Hello{}, err
 	}
 	body, err := expect(c, kindWelcome)
@@ -150,7 +141,8 @@ func (p *party) dial(c io.ReadWriter, l lane) (Hello, error) {
 		return Hello{}, errHandshake
 	}
 	said, mac := body[:len(body)-proofSize], body[len(body)-proofSize:]
-	if !hmac.Equal(mac, p.proof("acceptor", hello, challenge, said)) {
+	_, proved := offered.verify(mac, "acceptor", hello, challenge, said)
+	if !proved {
 		return Hello{}, errSecret
 	}
 	var other greeting
@@ -182,7 +174,7 @@ func (p *party) accept(c io.ReadWriter, judge func(Hello, lane) verdict) (Hello,
 	}
 	p.tag = g.tag()
 	challenge := append(append([]byte(magic), protocolVersion), own.nonce[:]...)
-	challenge = append(challenge, abilityApart|abilityLarge)
+	challenge = append(challenge, abilityApart|abilityLarge|abilityTwoProofs)
 	if _, err := c.Write(appendFrame(nil, kindChallenge, challenge)); err != nil {
 		return Hello{}, 0, err
 	}
@@ -193,12 +185,13 @@ func (p *party) accept(c io.ReadWriter, judge func(Hello, lane) verdict) (Hello,
 	if err != nil {
 		return Hello{}, 0, err
 	}
-	if !hmac.Equal(proof, p.proof("dialer", hello, challenge)) {
+	shared, proved := p.secrets.verify(proof, "dialer", hello, challenge)
+	if !proved {
 		return Hello{}, 0, errSecret
 	}
 	v := judge(g.Hello, g.lane)
 	said := own.append([]byte{byte(v)})
-	body := append(said[:len(said):len(said)], p.proof("acceptor", hello, challenge, said)...)
+	body := append(said[:len(said):len(said)], proofOf(shared, "acceptor", hello, challenge, said)...)
 	if _, err := c.Write(appendFrame(nil, kindWelcome, body)); err != nil {
 		return Hello{}, 0, err
 	}

@@ -27,7 +27,7 @@ func stranger(t testing.TB, r *rig) net.Conn {
 }
 
 func (r *rig) as(h Hello, secret string) *party {
-	return &party{self: h, secret: []byte(secret), entropy: rand.Reader}
+	return &party{self: h, secrets: secrets{[]byte(secret)}, entropy: rand.Reader}
 }
 
 // silence reads what is still said until the connection ends.
@@ -234,14 +234,14 @@ func TestThrottle(t *testing.T) {
 func TestHandshakeCutAnywhere(t *testing.T) {
 	secret := []byte("s")
 	fixed := func() *party { // always the same nonce
-		return &party{self: Hello{Name: "n1"}, secret: secret, entropy: rnd.NewChaCha8([32]byte{})}
+		return &party{self: Hello{Name: "n1"}, secrets: secrets{secret}, entropy: rnd.NewChaCha8([32]byte{})}
 	}
 	yes := func(Hello, lane) verdict { return welcome }
 	near, far := net.Pipe()
 	var said bytes.Buffer
 	done := make(chan error, 1)
 	go func() {
-		p := party{self: Hello{Name: "n2", ClusterID: testCluster, ID: 2}, secret: secret, entropy: rand.Reader}
+		p := party{self: Hello{Name: "n2", ClusterID: testCluster, ID: 2}, secrets: secrets{secret}, entropy: rand.Reader}
 		h, err := p.dial(&recorder{near, &said}, laneData)
 		if err == nil && h.Name != "n1" {
 			t.Errorf("welcomed by %+v", h)
@@ -267,7 +267,7 @@ func TestHandshakeCutAnywhere(t *testing.T) {
 	}
 	_, _, err = fixed().accept(&script{Reader: bytes.NewReader(whole)}, yes)
 	require.NoError(t, err, "the recording is good")
-	fresh := &party{self: Hello{Name: "n1"}, secret: secret, entropy: rand.Reader}
+	fresh := &party{self: Hello{Name: "n1"}, secrets: secrets{secret}, entropy: rand.Reader}
 	_, _, err = fresh.accept(&script{Reader: bytes.NewReader(whole)}, yes)
 	require.ErrorIs(t, err, errSecret, "a replay")
 }
@@ -305,7 +305,7 @@ func FuzzAccept(f *testing.F) {
 			endFrame(b[:at+n], at)
 			at += n
 		}
-		p := party{self: Hello{Name: "n1"}, secret: []byte("unknown to the fuzzer"), entropy: rand.Reader}
+		p := party{self: Hello{Name: "n1"}, secrets: secrets{[]byte("unknown to the fuzzer")}, entropy: rand.Reader}
 		s := &script{Reader: bytes.NewReader(b)}
 		_, _, err := p.accept(s, func(Hello, lane) verdict { t.Fatal("judged without proof"); return welcome })
 		require.Error(t, err)

@@ -61,6 +61,9 @@ type Config struct {
 	Self   Hello  // ClusterID and ID may be empty until Start
 	Secret []byte // shared by all nodes; empty is allowed if it is empty everywhere
 	Node   Node   // may be nil until Start
+	// PreviousSecret is proved and accepted too, during a rotation. nil: there is none. Empty: nodes
+	// without a secret are accepted.
+	PreviousSecret *string
 	// TLS configures a new connection to the node at host, whose certificate must be for that host.
 	// nil: plain TCP. The listener accepts TLS (SniffTLS).
 	TLS func(host string) *tls.Config

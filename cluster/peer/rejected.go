@@ -36,7 +36,10 @@ type tlsError struct{ error }
 
 func (e tlsError) Unwrap() error { return e.error }
 
-var errNoTLS = errors.New("the other node responds in plain HTTP: it has no certificate (FASTPACA_CLUSTER_TLS_CERT), or too many connections")
+var (
+	errNoTLS     = errors.New("the other node responds in plain HTTP: it has no certificate (FASTPACA_CLUSTER_TLS_CERT), or too many connections")
+	errPlainDial = errors.New("the other node requires TLS, and this one connects without: it needs a certificate and FASTPACA_TLS_MODE=prefer")
+)
 
 // markTLS returns an error of a TLS connection as a tlsError, unless it is the network's.
 func markTLS(err error) error {

@@ -124,6 +124,12 @@ func (u *unread) WritesTo() net.Conn { return u.Conn }
 // Write writes; plain, if the client has not said anything yet: a server that speaks first refuses the connection.
 func (s *sniffed) Write(b []byte) (int, error) { return s.decided().Write(b) }
 
+// IsTLS reports whether the client has chosen TLS.
+func (s *sniffed) IsTLS() bool {
+	_, encrypted := s.WritesTo().(*tls.Conn)
+	return encrypted
+}
+
 // Socket returns the connection below TLS, for questions about its state. Nobody may read or write it.
 func (s *sniffed) Socket() net.Conn { return s.Conn }
 

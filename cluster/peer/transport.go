@@ -170,7 +170,7 @@ func (t *Transport) publish(self Hello, node Node) {
 func (t *Transport) self() Hello { return t.view.Load().self }
 
 func (t *Transport) party() *party {
-	return &party{self: t.self(), secret: t.cfg.Secret, entropy: t.cfg.Entropy}
+	return &party{self: t.self(), secrets: secretsOf(&t.cfg), entropy: t.cfg.Entropy}
 }
 
 // goDo runs f on a goroutine that Close waits for. It reports false after Close.

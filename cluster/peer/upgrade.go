@@ -114,6 +114,8 @@ func requestUpgrade(c net.Conn, addr string) error {
 		switch {
 		case ours && end >= 0 && end+len(endOfHead) == len(head):
 			return nil
+		case bytes.Contains(head, requiresTLS):
+			return tlsError{errPlainDial}
 		case !ours, end >= 0, len(head) == cap(head):
 			line, _, _ := bytes.Cut(head, endOfHead[:2])
 			return fmt.Errorf("peer: %s responded to the upgrade with %q: not a fastpaca node of this version", addr, line[:min(len(line), 100)])
@@ -135,4 +137,7 @@ func failureOf(c net.Conn, err error) error {
 var (
 	upgraded  = []byte("HTTP/1.1 101 ")
 	endOfHead = []byte("\r\n\r\n")
+	// requiresTLS is in the error of a node that rejects plain connections. Head and body are small,
+	// and leave in one write.
+	requiresTLS = []byte("FASTPACA_TLS_MODE=require")
 )

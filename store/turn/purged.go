@@ -25,7 +25,7 @@ const (
 func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state.SealedPrint) {
 	history := op.History()
 	log := l.newLog(op, &history, store.Incarnation(&op.View))
-	stores := l.sealer != nil && op.View.Rules() >= state.RulesTally && log.hasTurns()
+	stores := l.sealer.canSeal() && op.View.Rules() >= state.RulesTally && log.hasTurns()
 	left, bytesLeft := maxFingerprinted, maxFingerprintedBytes
 	var f fingerprinter
 	for _, r := range slices.Backward(seqs) {

@@ -23,19 +23,41 @@ const sealedPrintSize = 10
 type Sealed = [2*sealedPrintSize + 28]byte
 
 // Sealer encrypts the fingerprints of purged messages. Any goroutine may use it.
-type Sealer struct{ aead cipher.AEAD }
+type Sealer struct {
+	// Unreadable is called for a fingerprint that no secret opens. Set it before the first use. May be nil.
+	Unreadable func()
 
-// NewSealer returns nil if the secret is empty.
-func NewSealer(secret string) *Sealer {
-	if secret == "" {
-		return nil
+	sealing cipher.AEAD   // nil without a secret
+	opening []cipher.AEAD // sealing first
+}
+
+// NewSealer returns a Sealer that encrypts with secret, unless that is empty. It also decrypts with
+// the earlier secrets, so that purges outlast a change of keys.
+func NewSealer(secret string, earlier ...string) *Sealer {
+	s := &Sealer{}
+	seen := map[string]bool{"": true}
+	for _, each := range append([]string{secret}, earlier...) {
+		if !seen[each] {
+			seen[each] = true
+			s.opening = append(s.opening, cipherOf(each))
+		}
 	}
+	if secret != "" {
+		s.sealing = s.opening[0]
+	}
+	return s
+}
+
+func cipherOf(secret string) cipher.AEAD {
 	// These calls fail only for invalid sizes.
 	key, _ := hkdf.Key(sha256.New, []byte(secret), nil, sealLabel, 32)
 	block, _ := aes.NewCipher(key)
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
-	return &Sealer{aead}
+	return aead
 }
+
+// canSeal reports whether Seal may be called. s may be nil.
+func (s *Sealer) canSeal() bool { return s != nil && s.sealing != nil }
 
 // Seal encrypts the fingerprint of a stored message, and that of the client's version of it, which
 // may be blank.
@@ -43,20 +65,25 @@ func (s *Sealer) Seal(stored, resent Print) Sealed {
 	var plain [2 * sealedPrintSize]byte
 	stored.encode(plain[:])
 	resent.encode(plain[sealedPrintSize:])
-	return Sealed(s.aead.Seal(nil, nil, plain[:], nil))
+	return Sealed(s.sealing.Seal(nil, nil, plain[:], nil))
 }
 
 // Open is the inverse of Seal, as far as a purged message is compared. It returns blank prints if
-// s is nil or has another secret.
+// s is nil or lacks the secret.
 func (s *Sealer) Open(sealed *Sealed) (stored, resent Print) {
 	if s == nil {
 		return Print{}, Print{}
 	}
-	plain, err := s.aead.Open(nil, nil, sealed[:], nil)
-	if err != nil {
-		return Print{}, Print{}
+	for _, aead := range s.opening {
+		plain, err := aead.Open(nil, nil, sealed[:], nil)
+		if err == nil {
+			return decodePrint(plain), decodePrint(plain[sealedPrintSize:])
+		}
 	}
-	return decodePrint(plain), decodePrint(plain[sealedPrintSize:])
+	if s.Unreadable != nil {
+		s.Unreadable()
+	}
+	return Print{}, Print{}
 }
 
 func (p Print) encode(dst []byte) {

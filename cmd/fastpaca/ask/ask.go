@@ -22,7 +22,7 @@ const wait = 10 * time.Second
 // Flags returns the flags of every command that asks a node. The environment that a server on this
 // machine runs with gives the defaults, so that the commands work as they are in its container.
 func Flags() []cli.Flag {
-	addr := cmp.Or(os.Getenv("FASTPACA_ADDR"), DefaultURL(os.Getenv("FASTPACA_LISTEN")))
+	addr := cmp.Or(os.Getenv("FASTPACA_ADDR"), localURL(os.Getenv))
 	return []cli.Flag{
 		&cli.StringFlag{Name: "addr", Value: addr, Usage: "`URL` of a node, or a name from the servers file"},
 		&cli.StringFlag{Name: "api-key", DefaultText: "FASTPACA_API_KEY or FASTPACA_API_KEY_FILE",
@@ -75,6 +75,11 @@ func ClientOfAll(cmd *cli.Command) (*client.Client, error) {
 		u, err := url.Parse(base)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 			return nil, cmdline.Usagef("--addr %q is not the URL of a node, such as http://127.0.0.1:4000", cmd.String("addr"))
+		}
+		if u.Scheme == "https" {
+			if err := trustClusterCA(); err != nil {
+				return nil, err
+			}
 		}
 		below := strings.TrimSuffix(strings.TrimRight(u.EscapedPath(), "/"), "/v1") // of a proxy
 		nodes = append(nodes, u.Scheme+"://"+u.Host+strings.TrimRight(below, "/"))

@@ -30,6 +30,15 @@ func Secret(env func(string) (string, bool), name string) (string, error) {
 // ReadSecret returns the only line of a file, without the byte order mark and white space that
 // editors add. An empty file is an error: taking it as "not set" would turn authentication off.
 func ReadSecret(path string) (string, error) {
+	secret, err := ReadSecrets(path)
+	if strings.ContainsAny(secret, "\r\n") {
+		return "", fmt.Errorf("%s has several lines: it must hold only the secret, on one line", path)
+	}
+	return secret, err
+}
+
+// ReadSecrets is ReadSecret for a file that may have several lines.
+func ReadSecrets(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -46,8 +55,6 @@ func ReadSecret(path string) (string, error) {
 		return "", fmt.Errorf("%s is empty: write the secret into it", path)
 	case strings.ContainsRune(secret, 0):
 		return "", fmt.Errorf("%s is binary or UTF-16: save the secret as UTF-8 text", path)
-	case strings.ContainsAny(secret, "\r\n"):
-		return "", fmt.Errorf("%s has several lines: it must hold only the secret, on one line", path)
 	}
 	return secret, nil
 }

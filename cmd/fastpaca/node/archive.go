@@ -13,7 +13,6 @@ import (
 	"github.com/fastpaca/context-store/archive/s3"
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/standby"
-	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -22,16 +21,18 @@ import (
 // archiveSettings are what the archive is made of. The credentials of S3 come from the environment under the names that
 // every tool knows, and are no flags: a command line is no place for a secret.
 type archiveSettings struct {
-	adapter     string // postgres or s3
-	databaseURL string
-	s3          s3.Config
-	interval    time.Duration
-	batch       int
-	migrate     bool
-	tailKeep    int
-	from        string        // cluster that the archive may be taken from
-	keep        time.Duration // archived messages stay in history files for that long
+	adapter      string // postgres or s3
+	databaseURL  string
+	databaseFile string // that has databaseURL; may be empty
+	s3           s3.Config
+	interval     time.Duration
+	batch        int
+	migrate      bool
+	tailKeep     int
+	from         string        // cluster that the archive may be taken from
+	keep         time.Duration // archived messages stay in history files for that long
 
+	say  ops.LogFunc                                   // may be nil
 	wrap func(archive.Recoverable) archive.Recoverable // lets tests inject faults; may be nil
 }
 
@@ -69,7 +70,7 @@ func openStore(cfg *archiveSettings, env func(string) (string, bool)) (archive.R
 		if cfg.databaseURL == "" {
 			return nil, errors.New("DATABASE_URL is empty: FASTPACA_ARCHIVER_ENABLED=true needs a Postgres, or FASTPACA_ARCHIVE_ADAPTER=s3")
 		}
-		return pg.Open(pg.Config{URL: cfg.databaseURL})
+		return pg.Open(pg.Config{URL: cfg.databaseURL, CurrentURL: cfg.currentURL, LoginRead: cfg.loginReporter()})
 	case "s3":
 		c := cfg.s3
 		get := func(names ...string) string {
@@ -81,12 +82,13 @@ func openStore(cfg *archiveSettings, env func(string) (string, bool)) (archive.R
 			return ""
 		}
 		c.Region = get("AWS_REGION", "AWS_DEFAULT_REGION")
-		for name, to := range map[string]*string{"AWS_ACCESS_KEY_ID": &c.Access, "AWS_SECRET_ACCESS_KEY": &c.Secret, "AWS_SESSION_TOKEN": &c.Session} {
-			var err error
-			if *to, err = ask.Secret(env, name); err != nil {
-				return nil, err
-			}
+		keys, err := readS3Keys(env)
+		if err != nil {
+			return nil, err
 		}
+		c.Access, c.Secret, c.Session = keys.Access, keys.Secret, keys.Session
+		c.CurrentKeys = func() (s3.Keys, error) { return readS3Keys(env) }
+		c.LoginRead = cfg.loginReporter()
 		return s3.Open(c)
 	}
 	return nil, fmt.Errorf("FASTPACA_ARCHIVE_ADAPTER: %q is not one of postgres, s3", cfg.adapter)

@@ -13,7 +13,7 @@ import (
 // secrets are the settings that have a variant NAME_FILE.
 var secrets = []string{
 	"FASTPACA_API_KEY", "FASTPACA_TOKEN_SECRET", "FASTPACA_CLUSTER_SECRET", "DATABASE_URL",
-	"FASTPACA_OPENAI_API_KEY", "FASTPACA_ANTHROPIC_API_KEY",
+	"FASTPACA_OPENAI_API_KEY", "FASTPACA_ANTHROPIC_API_KEY", "FASTPACA_CLUSTER_SECRET_PREVIOUS", "FASTPACA_RETIRED_SECRETS",
 }
 
 // secretFile returns the row of the _FILE variant of a secret. It must follow the secret's own row,
@@ -23,7 +23,14 @@ func secretFile(env, flag string) setting {
 		if path == "" {
 			return nil
 		}
-		value, err := ask.ReadSecret(path)
+		read := ask.ReadSecret
+		switch env {
+		case "FASTPACA_RETIRED_SECRETS":
+			read = ask.ReadSecrets
+		case "DATABASE_URL":
+			s.archive.databaseFile = path
+		}
+		value, err := read(path)
 		if err != nil {
 			return err
 		}

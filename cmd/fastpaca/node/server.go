@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/pprof"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -28,7 +29,6 @@ import (
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/store/edit"
-	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
 )
 
@@ -140,6 +140,8 @@ func serveOnce(ctx context.Context, cfg *settings, log *ops.Logger) (err error) 
 	if err != nil {
 		return err
 	}
+	cfg.secretWarnings = &secretWarnings{previous: cfg.previousSecret, say: say}
+	cfg.archive.say = say
 	var store archive.Recoverable // nil: no archive
 	if cfg.archiver {
 		if store, err = openStore(&cfg.archive, os.LookupEnv); err != nil {
@@ -210,13 +212,14 @@ func serveClients(
 	go func() { served <- srv.Serve(peer.SniffTLS(ln, certs.accept())) }()
 	serving := "serving"
 	if cfg.console {
-		serving += "; the console is at " + browserURL(ln.Addr().String())
+		serving += "; the console is at " + cfg.browserURL(ln.Addr().String())
 	}
 	say(ops.LevelInfo, "listening", serving, "address", ln.Addr().String(), "advertise", cfg.advertise, "node", name,
 		"data_dir", cfg.dataDir, "version", cfg.build.Version, "gomaxprocs", runtime.GOMAXPROCS(0))
 	greeted := greet(ctx, cfg, ln.Addr(), node, log)
 	warnOpen(cfg, ln.Addr(), say)
 	warnOfMissingSeed(cfg, say)
+	go cfg.secretWarnings.remind(ctx)
 	watchKeys(ctx, cfg, certs, srv.Tokens(), say)
 
 	select {
@@ -276,12 +279,12 @@ func newServer(
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor, ObserveCall: cfg.build.ObserveCall,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
-		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: turn.NewSealer(cfg.printSecret),
+		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: cfg.secretWarnings.newSealer(cfg),
 		Routes:  featureRoutes(cfg, counter, log.Func()),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
 		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, Memory: cfg.memory,
 		IdleTimeout: cfg.idleTimeout, Logger: log, Keys: cfg.keys, Limits: cfg.limits, Audit: cfg.auditLog, AuditLevel: cfg.audit,
-		HeadBytes: cfg.headBytes(), MetricsMoved: cfg.metricsListen != "",
+		HeadBytes: cfg.headBytes(), MetricsMoved: cfg.metricsListen != "", RequireTLS: cfg.tlsMode == "require",
 		Defaults: cfg.contextDefaults(),
 		ShedLoad: true, IndexFull: node.IndexFull, StorageFull: node.StorageFull,
 		Metrics: func(w io.Writer) {
@@ -335,8 +338,8 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 		MayRejoin: cfg.expectsPeers, Guessed: cfg.guessed, Zone: cfg.zone, Dial: cfg.build.Dial,
 		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
 		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
-		Warnings: func() []string { return append(certs.warnings(), cfg.seedWarnings()...) },
-		Standby:  cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,
+		Warnings: func() []string { return slices.Concat(certs.warnings(), cfg.seedWarnings(), cfg.secretWarnings.list()) },
+		Standby:  cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary, PreviousSecret: cfg.previousSecret,
 	}
 }
 

@@ -79,15 +79,21 @@ type settings struct {
 	blankSeeds    bool     // a list was given that is white space only
 	clusterSize   int
 	clusterSecret string
-	expectsPeers  bool   // the cluster secret is not just the API key's default
-	printSecret   string // encrypts the fingerprints of purged messages
+	expectsPeers  bool // the cluster secret is not just the API key's default
 	clusterGrace  time.Duration
 	holdRules     bool
 	standby       bool
+	tlsMode       string // allow, prefer or require
 	tlsCert       string
 	tlsKey        string
 	tlsCA         string
 	tlsEvery      time.Duration // how often these files are read; 0: lookEvery
+
+	previousSecret      *string // nil outside of a rotation; empty: the cluster had none
+	retiredSecrets      []string
+	printSecret         string   // encrypts the fingerprints of purged messages
+	earlierPrintSecrets []string // only decrypt them
+	secretWarnings      *secretWarnings
 
 	archiver      bool
 	archive       archiveSettings
@@ -266,6 +272,10 @@ func storeSettings() []setting {
 			intSetting(func(s *settings, n int64) { s.clusterSize = int(n) }, 1, 99)},
 		{"FASTPACA_CLUSTER_SECRET", "cluster-secret", "", "shared secret that authenticates nodes to each other and is never sent; default: the API key",
 			func(s *settings, v string) error { s.clusterSecret = v; return nil }},
+		{"FASTPACA_CLUSTER_SECRET_PREVIOUS", "cluster-secret-previous", "", "also accepted while the cluster secret changes; none: the cluster had no secret (docs/rotation.md)",
+			func(s *settings, v string) error { s.previousSecret = parsePreviousSecret(v); return nil }},
+		{"FASTPACA_RETIRED_SECRETS", "retired-secrets", "", "earlier cluster secrets and keys, separated by white space; they grant no access, and only identify purged messages",
+			func(s *settings, v string) (err error) { s.retiredSecrets, err = parseRetiredSecrets(v); return err }},
 		{"FASTPACA_ZONE", "zone", "", "availability zone or rack of this node; the replicas of a shard go to different zones",
 			func(s *settings, v string) error {
 				s.zone = v
@@ -283,6 +293,8 @@ func storeSettings() []setting {
 			func(s *settings, v string) error { s.tlsKey = v; return nil }},
 		{"FASTPACA_CLUSTER_TLS_CA", "cluster-tls-ca", "", "PEM file of the CA that signed the nodes' certificates; default: the system's CAs",
 			func(s *settings, v string) error { s.tlsCA = v; return nil }},
+		{"FASTPACA_TLS_MODE", "tls-mode", "prefer", "with a certificate, allow: accept TLS; prefer: also use it between nodes; require: also reject plain HTTP, except health checks",
+			func(s *settings, v string) error { s.tlsMode = v; return oneOf(v, "allow", "prefer", "require") }},
 		{"FASTPACA_READ_MODE", "read-mode", "readindex", "readindex: linearizable reads, the only mode",
 			func(s *settings, v string) error { s.readMode = v; return oneOf(v, "readindex", "lease") }},
 		{"FASTPACA_ARCHIVER_ENABLED", "archiver-enabled", "false", "true: also copy every message to Postgres or S3, and evict old messages from the nodes (docs/archive.md)",
@@ -320,6 +332,8 @@ func storeSettings() []setting {
 		secretFile("FASTPACA_API_KEY", "api-key-file"),
 		secretFile("FASTPACA_TOKEN_SECRET", "token-secret-file"),
 		secretFile("FASTPACA_CLUSTER_SECRET", "cluster-secret-file"),
+		secretFile("FASTPACA_CLUSTER_SECRET_PREVIOUS", "cluster-secret-previous-file"),
+		secretFile("FASTPACA_RETIRED_SECRETS", "retired-secrets-file"),
 		secretFile("DATABASE_URL", "database-url-file"),
 	}
 }
@@ -369,7 +383,7 @@ func load(flags map[string]string, env func(string) (string, bool)) (s settings,
 	if s.clusterSecret == "" {
 		s.clusterSecret = s.apiKey
 	}
-	s.printSecret = cmp.Or(s.clusterSecret, s.upstreams.openAIConfig.APIKey, s.upstreams.anthropicConfig.APIKey)
+	s.choosePrintSecrets()
 	s.archive.tailKeep = s.tailKeep
 	s.tokens.Provider.On = s.jwksURL != "" || s.jwksFile != "" || s.discoversKeys()
 	if s.archiver {
@@ -385,7 +399,7 @@ func load(flags map[string]string, env func(string) (string, bool)) (s settings,
 
 // refuse stops the start for what this build cannot do yet, rather than run without it in silence.
 func (s *settings) refuse() error {
-	if err := cmp.Or(s.refuseTokens(), s.protectPeers(), s.upstreams.check(), s.summaries.check(&s.upstreams)); err != nil {
+	if err := cmp.Or(s.refuseTokens(), s.refusePrevious(), s.protectPeers(), s.upstreams.check(), s.summaries.check(&s.upstreams)); err != nil {
 		return err
 	}
 	switch {
@@ -393,6 +407,8 @@ func (s *settings) refuse() error {
 		return errors.New("FASTPACA_CLUSTER_TLS_CERT and FASTPACA_CLUSTER_TLS_KEY must be set together")
 	case s.tlsCA != "" && s.tlsCert == "":
 		return errors.New("FASTPACA_CLUSTER_TLS_CA does nothing without FASTPACA_CLUSTER_TLS_CERT and FASTPACA_CLUSTER_TLS_KEY: set them too, or remove it")
+	case s.tlsMode == "require" && s.tlsCert == "":
+		return errors.New("FASTPACA_TLS_MODE=require needs FASTPACA_CLUSTER_TLS_CERT and FASTPACA_CLUSTER_TLS_KEY")
 	case s.readMode == "lease":
 		return errors.New("FASTPACA_READ_MODE (flag --read-mode): leader leases do not exist in this version: use readindex, which confirms each read with a quorum")
 	case s.walSoftBytes > s.walHardBytes:

@@ -71,7 +71,7 @@ func greet(ctx context.Context, cfg *settings, listen net.Addr, node membership,
 	nodes := members(node.Map())
 	text := greeting(cfg, listen.String(), nodes, ownAddresses())
 	if cfg.console {
-		text += " Open " + browserURL(listen.String()) + " for the console."
+		text += " Open " + cfg.browserURL(listen.String()) + " for the console."
 	}
 	log.Notice(text)
 	if nodes == 1 {
@@ -109,7 +109,7 @@ func greeting(cfg *settings, listen string, nodes int, own []netip.Addr) string 
 	if cfg.nodeName != "" {
 		name += " " + cfg.nodeName
 	}
-	url := browserURL(listen)
+	url := cfg.browserURL(listen)
 	elsewhere := slices.ContainsFunc(cfg.seeds, func(seed string) bool { return leadsElsewhere(seed, port, own) })
 	switch {
 	case nodes == 0 && len(cfg.seeds) > 0:
@@ -165,10 +165,13 @@ func clusterOf(nodes int) string {
 }
 
 // browserURL returns the address at which a browser on this machine reaches a listener.
-func browserURL(listen string) string {
+func (s *settings) browserURL(listen string) string {
 	host, port, _ := net.SplitHostPort(listen)
 	if ip, err := netip.ParseAddr(host); err != nil || ip.IsUnspecified() {
 		host = "localhost"
+	}
+	if s.tlsMode == "require" {
+		return "https://" + net.JoinHostPort(host, port)
 	}
 	return "http://" + net.JoinHostPort(host, port)
 }

@@ -19,6 +19,7 @@ import (
 type certificates struct {
 	certPath, keyPath string
 	caPath            string // empty: the system's authorities
+	dialsPlain        bool   // other nodes may have no certificate yet
 	every             time.Duration
 	say               ops.LogFunc
 
@@ -48,6 +49,7 @@ func openCertificates(cfg *settings, say ops.LogFunc) (*certificates, error) {
 	}
 	c := &certificates{
 		certPath: cfg.tlsCert, keyPath: cfg.tlsKey, caPath: cfg.tlsCA, every: lookEvery, say: say,
+		dialsPlain: cfg.tlsMode == "allow",
 	}
 	if cfg.tlsEvery > 0 {
 		c.every = cfg.tlsEvery
@@ -134,7 +136,7 @@ func (c *certificates) accept() *tls.Config {
 
 // dial returns a function that configures a connection to the node at a host. nil: without TLS.
 func (c *certificates) dial() func(host string) *tls.Config {
-	if c == nil {
+	if c == nil || c.dialsPlain {
 		return nil
 	}
 	return func(host string) *tls.Config {

@@ -1,0 +1,142 @@
+package peer
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"net"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	oldSecret = "the secret of last year"
+	newSecret = "the secret of this year"
+)
+
+func partyWith(names ...string) *party {
+	p := &party{entropy: rand.Reader}
+	for _, name := range names {
+		p.secrets = append(p.secrets, []byte(name))
+	}
+	return p
+}
+
+// end is one side of a handshake.
+type end func(c io.ReadWriter) error
+
+func dialing(p *party, l lane) end {
+	return func(c io.ReadWriter) error {
+		_, err := p.dial(c, l)
+		return err
+	}
+}
+
+func accepting(p *party) end {
+	return func(c io.ReadWriter) error {
+		_, _, err := p.accept(c, func(Hello, lane) verdict { return welcome })
+		return err
+	}
+}
+
+// meet runs a handshake, and returns the errors of both ends and all that they sent.
+func meet(dialer, acceptor end) (dialErr, acceptErr error, wire []byte) {
+	near, far := net.Pipe()
+	var sent, returned bytes.Buffer
+	done := make(chan error)
+	go func() {
+		err := acceptor(&recorder{far, &returned})
+		far.Close()
+		done <- err
+	}()
+	dialErr = dialer(&recorder{near, &sent})
+	near.Close()
+	acceptErr = <-done
+	return dialErr, acceptErr, append(sent.Bytes(), returned.Bytes()...)
+}
+
+func TestNodesConnectOnlyWithACommonSecret(t *testing.T) {
+	// The stages of a rotation, those of a first secret, and strangers.
+	stages := [][]string{{oldSecret}, {newSecret, oldSecret}, {newSecret}, {""}, {newSecret, ""}, {"wrong"}, {"wrong", "also wrong"}}
+	for _, dialer := range stages {
+		for _, acceptor := range stages {
+			common := slices.ContainsFunc(dialer, func(s string) bool { return slices.Contains(acceptor, s) })
+			for l := laneControl; l < laneLimit; l++ {
+				dialErr, acceptErr, wire := meet(dialing(partyWith(dialer...), l), accepting(partyWith(acceptor...)))
+				require.Equal(t, common, dialErr == nil, "%q dials %q: %v", dialer, acceptor, dialErr)
+				require.Equal(t, common, acceptErr == nil, "%q dials %q: %v", dialer, acceptor, acceptErr)
+				require.NotContains(t, string(wire), "the secret of")
+			}
+		}
+	}
+}
+
+// acceptingAsReleased is the acceptor of 0.10.0, which compares the whole frame with one proof.
+func acceptingAsReleased(secret string) end {
+	return func(c io.ReadWriter) error {
+		hello, _ := expect(c, kindHello)
+		challenge := slices.Concat([]byte(magic), []byte{protocolVersion}, make([]byte, nonceSize), []byte{abilityApart | abilityLarge})
+		_, _ = c.Write(appendFrame(nil, kindChallenge, challenge))
+		proof, _ := expect(c, kindProof)
+		if !bytes.Equal(proof, proofOf([]byte(secret), "dialer", hello, challenge)) {
+			return errSecret
+		}
+		own := greeting{lane: laneData}
+		said := own.append([]byte{byte(welcome)})
+		_, err := c.Write(appendFrame(nil, kindWelcome, slices.Concat(said, proofOf([]byte(secret), "acceptor", hello, challenge, said))))
+		return err
+	}
+}
+
+func TestRotationBeginsBesideAnOlderNode(t *testing.T) {
+	for _, dialer := range []*party{partyWith(oldSecret), partyWith(newSecret, oldSecret)} {
+		dialErr, acceptErr, _ := meet(dialing(dialer, laneData), acceptingAsReleased(oldSecret))
+		require.NoError(t, dialErr)
+		require.NoError(t, acceptErr)
+	}
+	// Claiming to be older does not bring back a secret that the dialer has dropped.
+	dialErr, _, _ := meet(dialing(partyWith(newSecret), laneData), acceptingAsReleased(oldSecret))
+	require.ErrorIs(t, dialErr, errNoWelcome)
+}
+
+// rewriting changes each frame of one kind that is written to it.
+type rewriting struct {
+	io.ReadWriter
+	kind   byte
+	change func(body []byte) []byte
+}
+
+func (r rewriting) Write(frame []byte) (int, error) {
+	kind, body, err := readFrame(bytes.NewReader(frame), nil, maxHandshakeFrame)
+	if err == nil && kind == r.kind {
+		frame = appendFrame(nil, kind, r.change(body))
+	}
+	return r.ReadWriter.Write(frame)
+}
+
+func (e end) rewritten(kind byte, change func(body []byte) []byte) end {
+	return func(c io.ReadWriter) error { return e(rewriting{c, kind, change}) }
+}
+
+func TestChangedHandshakeFails(t *testing.T) {
+	dialer := dialing(partyWith(newSecret, oldSecret), laneData)
+	acceptor := accepting(partyWith(newSecret, oldSecret))
+	f := func(dialer, acceptor end) {
+		t.Helper()
+		dialErr, acceptErr, _ := meet(dialer, acceptor)
+		require.Error(t, dialErr)
+		require.ErrorIs(t, acceptErr, errSecret)
+	}
+	// The proofs cover the abilities.
+	f(dialer, acceptor.rewritten(kindChallenge, func(body []byte) []byte {
+		body[len(body)-1] &^= abilityTwoProofs
+		return body
+	}))
+	// A frame has one or two whole proofs.
+	for _, size := range []int{0, proofSize - 1, proofSize + 1, 3 * proofSize} {
+		resize := func(body []byte) []byte { return slices.Concat(body, body)[:size] }
+		f(dialer.rewritten(kindProof, resize), acceptor)
+	}
+}

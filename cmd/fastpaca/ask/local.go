@@ -1,0 +1,45 @@
+package ask
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/fastpaca/context-store/internal/utf"
+)
+
+// localURL returns the URL of the server whose environment the command has.
+func localURL(env func(string) string) string {
+	plain := DefaultURL(env("FASTPACA_LISTEN"))
+	if env("FASTPACA_TLS_MODE") != "require" {
+		return plain
+	}
+	// The node's certificate is for its advertised host, and rarely for 127.0.0.1.
+	return "https://" + cmp.Or(env("FASTPACA_ADVERTISE"), strings.TrimPrefix(plain, "http://"))
+}
+
+// trustClusterCA makes the command trust FASTPACA_CLUSTER_TLS_CA beside the system's CAs. It changes
+// http.DefaultTransport, of which all clients of the commands are copies.
+var trustClusterCA = sync.OnceValue(func() error {
+	path := os.Getenv("FASTPACA_CLUSTER_TLS_CA")
+	transport, ok := http.DefaultTransport.(*http.Transport)
+	if path == "" || !ok {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("FASTPACA_CLUSTER_TLS_CA: %w", err)
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool() // a machine without CAs of its own
+	}
+	pool.AppendCertsFromPEM(utf.CutMark(text))
+	transport.TLSClientConfig = &tls.Config{RootCAs: pool}
+	return nil
+})
