@@ -45,8 +45,8 @@ type Options struct {
 	MayRejoin bool
 	// PreviousSecret is nil outside of a rotation; see peer.Config.
 	PreviousSecret *string
-	// TLS is nil without TLS between nodes; see peer.Config.
-	TLS func(host string) *tls.Config
+	// TLS is nil without TLS between nodes; see peer.Config. seeds are the names that have led to host.
+	TLS func(host string, seeds ...string) *tls.Config
 	// Warnings returns sentences about faults of this node's set-up, for the status. May be nil.
 	Warnings func() []string
 	// HoldRules keeps the rules of the shards as they are, for the whole cluster, so that its nodes

@@ -135,11 +135,11 @@ func (c *certificates) accept() *tls.Config {
 }
 
 // dial returns a function that configures a connection to the node at a host. nil: without TLS.
-func (c *certificates) dial() func(host string) *tls.Config {
+func (c *certificates) dial() func(host string, seeds ...string) *tls.Config {
 	if c == nil || c.dialsPlain {
 		return nil
 	}
-	return func(host string) *tls.Config {
+	return func(host string, seeds ...string) *tls.Config {
 		f := c.current.Load()
 		return &tls.Config{
 			ServerName: host, Certificates: f.presented, MinVersion: tls.VersionTLS12,
@@ -147,7 +147,7 @@ func (c *certificates) dial() func(host string) *tls.Config {
 			InsecureSkipVerify: true,
 			VerifyConnection: func(s tls.ConnectionState) error {
 				// Not s.ServerName, which is empty for an IP address.
-				return f.trustServer(s.PeerCertificates, host, time.Now())
+				return f.trustServer(s.PeerCertificates, host, time.Now(), seeds...)
 			},
 		}
 	}

@@ -453,3 +453,24 @@ func TestCertificateForServersOnly(t *testing.T) {
 	})
 	f(limited, "", server, client)
 }
+
+// TestCertificateForTheNameOfASeed: discovery dials the addresses of a name.
+func TestCertificateForTheNameOfASeed(t *testing.T) {
+	now := time.Now()
+	year := now.AddDate(1, 0, 0)
+	a := newAuthority(t, year)
+	f := func(trusted bool, name string, seeds ...string) {
+		t.Helper()
+		dir := tlsDir(t.TempDir())
+		dir.put(t, a, "n1", name, now.Add(-time.Hour), year)
+		c := dir.open(t, &tlsLog{})
+		_, _, err := shake(t, c.dial()(tlsHost, seeds...), c.accept())
+		require.Equal(t, trusted, err == nil, "%s as %q: %v", name, seeds, err)
+	}
+	f(true, "fastpaca-1", "fastpaca-1")
+	f(true, "*.fastpaca-peers", "fastpaca-peers")
+	f(true, tlsHost, "fastpaca-1")
+	f(false, "fastpaca-1")
+	f(false, "fastpaca-2", "fastpaca-1")
+	f(false, "*.other", "fastpaca-peers")
+}

@@ -14,10 +14,17 @@ import (
 // Clients decide for themselves, and refuse an ended certificate.
 const endedGrace = 30 * 24 * time.Hour
 
-// trustServer checks the certificates of the node that was dialed at host.
-func (f *tlsFiles) trustServer(chain []*x509.Certificate, host string, now time.Time) error {
+// trustServer checks the certificates of the node that was dialed at host. seeds are the names that
+// have resolved to host.
+func (f *tlsFiles) trustServer(chain []*x509.Certificate, host string, now time.Time, seeds ...string) error {
 	if err := f.trust(chain, x509.ExtKeyUsageServerAuth, now); err != nil {
 		return err
+	}
+	for _, seed := range seeds {
+		// In Kubernetes, the seed is a Service, and its pods have the names below it.
+		if chain[0].VerifyHostname(seed) == nil || slices.Contains(chain[0].DNSNames, "*."+seed) {
+			return nil
+		}
 	}
 	return chain[0].VerifyHostname(host)
 }
