@@ -74,7 +74,7 @@ const everything = `
 replicas: 5
 image: {repository: registry.local/fastpaca, tag: v1, pullPolicy: Always, pullSecrets: [registry]}
 secret: {existing: mine, optionalApiKey: true}
-tls: {secret: fastpaca-tls}
+tls: {secret: fastpaca-tls, mode: require}
 archive:
   enabled: true
   adapter: s3

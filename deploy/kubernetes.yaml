@@ -128,6 +128,10 @@ spec:
               value: ":4001"
             - name: FASTPACA_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: fastpaca, key: cluster-secret}}
+            - name: FASTPACA_CLUSTER_SECRET_PREVIOUS
+              valueFrom: {secretKeyRef: {name: fastpaca, key: cluster-secret-previous, optional: true}}
+            - name: FASTPACA_RETIRED_SECRETS
+              valueFrom: {secretKeyRef: {name: fastpaca, key: retired-secrets, optional: true}}
             - name: FASTPACA_API_KEY
               valueFrom: {secretKeyRef: {name: fastpaca, key: api-key}}
             - name: FASTPACA_TOKEN_SECRET

@@ -13,7 +13,8 @@ image:
   pullSecrets: [] # names
 
 # Keys of the secret: cluster-secret, which authenticates the nodes, api-key for the clients, and
-# token-secret, which signs tokens for browsers (FASTPACA_TOKEN_SECRET).
+# token-secret, which signs tokens for browsers (FASTPACA_TOKEN_SECRET). A rotation adds
+# cluster-secret-previous and retired-secrets (docs/rotation.md).
 # By default the chart makes one at the first installation. It stays over upgrades and removals.
 # Argo CD and `helm template | kubectl apply` cannot see that it exists: name one of your own there.
 secret:
@@ -25,9 +26,12 @@ secret:
 # Name of a secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate is
 # for server and client use and has these names, if the release is "fastpaca":
 # *.fastpaca-peers (the nodes), fastpaca and fastpaca.NAMESPACE.svc (for clients).
-# Renewed files take effect without a restart. To switch TLS on or off, stop all nodes first.
+# Renewed files take effect without a restart.
 tls:
   secret: ""
+  # allow, prefer (the default) or require. On a running cluster, go through them in this order, with
+  # one upgrade each.
+  mode: ""
 
 # docs/archive.md
 archive:
@@ -36,6 +40,8 @@ archive:
   # Name of a secret whose keys become variables: DATABASE_URL, or AWS_ACCESS_KEY_ID and
   # AWS_SECRET_ACCESS_KEY.
   secret: ""
+  # true: the nodes get only those keys, as files, and follow their changes without a restart.
+  mountSecret: false
   s3:
     bucket: ""
     prefix: fastpaca/

@@ -30,6 +30,10 @@
 {{- end }}
 - name: FASTPACA_CLUSTER_SECRET
   valueFrom: {secretKeyRef: {name: {{ $secret }}, key: cluster-secret}}
+- name: FASTPACA_CLUSTER_SECRET_PREVIOUS
+  valueFrom: {secretKeyRef: {name: {{ $secret }}, key: cluster-secret-previous, optional: true}}
+- name: FASTPACA_RETIRED_SECRETS
+  valueFrom: {secretKeyRef: {name: {{ $secret }}, key: retired-secrets, optional: true}}
 - name: FASTPACA_API_KEY
   valueFrom: {secretKeyRef: {name: {{ $secret }}, key: api-key{{ if .Values.secret.optionalApiKey }}, optional: true{{ end -}} }}
 - name: FASTPACA_TOKEN_SECRET
@@ -41,8 +45,23 @@
   value: /tls/tls.key
 - name: FASTPACA_CLUSTER_TLS_CA
   value: /tls/ca.crt
+{{- with .Values.tls.mode }}
+- name: FASTPACA_TLS_MODE
+  value: {{ . }}
+{{- end }}
+{{- end }}
+{{- if include "fastpaca.mountsLogin" . }}
+{{- range ternary (list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY") (list "DATABASE_URL") (eq .Values.archive.adapter "s3") }}
+- name: {{ . }}_FILE
+  value: /archive-login/{{ . }}
+{{- end }}
 {{- end }}
 {{- include "fastpaca.storeEnv" . }}
+{{- end }}
+
+{{/* Not empty if the nodes get the archive's secret as files. */}}
+{{- define "fastpaca.mountsLogin" -}}
+{{- with .Values.archive }}{{ if and .enabled .secret .mountSecret }}true{{ end }}{{ end }}
 {{- end }}
 
 {{/* The variables that a restore from the archive shares with the server. */}}

@@ -82,6 +82,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- end }}
 {{- include "fastpaca.checkRestore" . }}
+{{- if eq (.Values.tls.mode | default "") "require" }}
+{{- if not .Values.tls.secret }}
+{{- fail "tls.mode=require needs tls.secret" }}
+{{- end }}
+{{- if not .Values.metrics.port }}
+{{- fail "tls.mode=require would reject Prometheus on the clients' port: set metrics.port" }}
+{{- end }}
+{{- end }}
 {{- $archive := .Values.archive }}
 {{- if and $archive.enabled (eq $archive.adapter "postgres") (not $archive.secret) }}
 {{- fail "archive.secret is empty: name a secret with the key DATABASE_URL" }}

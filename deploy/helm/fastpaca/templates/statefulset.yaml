@@ -30,6 +30,7 @@ spec:
 
 {{- define "fastpaca.nodePod" -}}
 {{- $shutdown := .Values.shutdown }}
+{{- $mountsLogin := include "fastpaca.mountsLogin" . }}
 metadata:
   # No version of the chart: it would restart the nodes for nothing.
   labels:
@@ -70,7 +71,7 @@ spec:
         {{- end }}
       env:
         {{- include "fastpaca.env" . | nindent 8 }}
-      {{- if and .Values.archive.enabled .Values.archive.secret }}
+      {{- if and .Values.archive.enabled .Values.archive.secret (not $mountsLogin) }}
       envFrom:
         - secretRef: {name: {{ .Values.archive.secret }}}
       {{- end }}
@@ -99,9 +100,16 @@ spec:
         {{- if .Values.tls.secret }}
         - {name: tls, mountPath: /tls, readOnly: true}
         {{- end }}
-  {{- with .Values.tls.secret }}
+        {{- if $mountsLogin }}
+        - {name: archive-login, mountPath: /archive-login, readOnly: true}
+        {{- end }}
   volumes:
+    {{- with .Values.tls.secret }}
     - name: tls
       secret: {secretName: {{ . }}, defaultMode: 0440}
-  {{- end }}
+    {{- end }}
+    {{- if $mountsLogin }}
+    - name: archive-login
+      secret: {secretName: {{ .Values.archive.secret }}, defaultMode: 0440}
+    {{- end }}
 {{- end }}
