@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -68,11 +69,14 @@ type cluster struct {
 	place *place
 	net   network
 	nodes []*node
+
+	secrets []string                      // all cluster secrets so far, the current one last
+	trusted atomic.Pointer[x509.CertPool] // nil until the nodes have a certificate
 }
 
 // newCluster makes nodes at p, with their directories below dir. env is what their servers get besides.
 func newCluster(p *place, bin, dir string, env []string) (*cluster, error) {
-	c := &cluster{net: p.net, place: p}
+	c := &cluster{net: p.net, place: p, secrets: []string{"jepsen"}}
 	var seeds []string
 	for _, at := range p.front {
 		seeds = append(seeds, at.String())
@@ -87,9 +91,9 @@ func newCluster(p *place, bin, dir string, env []string) (*cluster, error) {
 		if p.isolated && n.id == len(p.listen) {
 			n.small = testos.MountTmpfs(filepath.Dir(n.dir), "size="+tmpfsSize) == nil
 		}
-		n.http = &http.Client{Timeout: clientTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
+		n.http = &http.Client{Timeout: clientTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 256, DialContext: c.dial}}
 		n.env = []string{
-			"FASTPACA_NODE_NAME=" + n.name, fmt.Sprint("FASTPACA_CLUSTER_SIZE=", len(seeds)), "FASTPACA_CLUSTER_SECRET=jepsen",
+			"FASTPACA_NODE_NAME=" + n.name, fmt.Sprint("FASTPACA_CLUSTER_SIZE=", len(seeds)), "FASTPACA_CLUSTER_SECRET=" + c.secrets[0],
 			// What is rare shall be frequent: segments, snapshots, transfers of them, contexts and messages that leave memory.
 			"FASTPACA_WAL_SEGMENT_BYTES=4194304", "FASTPACA_MAX_BODY_BYTES=65536", "FASTPACA_SNAPSHOT_LOG_BYTES=8192",
 			"FASTPACA_WAL_SOFT_LIMIT_BYTES=16777216", "FASTPACA_TAIL_KEEP=100", "FASTPACA_PARK_AFTER_MS=3000",

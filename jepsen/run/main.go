@@ -42,7 +42,7 @@ func main() {
 	flag.StringVar(&o.out, "out", "jepsen/out", "where the report goes, in a directory per run")
 	flag.StringVar(&o.bin, "bin", "bin/fastpaca-faults", "the server; some faults are left out where it is not that of jepsen/faulty")
 	flag.StringVar(&o.older, "older", "bin/fastpaca-older", "the server of the newest release, for mixed-versions, which holds the cluster at its state machine version; empty for none")
-	flag.StringVar(&o.faults, "faults", "", "comma-separated kinds; all by default")
+	flag.StringVar(&o.faults, "faults", "", "comma-separated kinds; by default all but rolling-restarts and rotate")
 	flag.BoolVar(&o.short, "short", false, "the fixed mixture of make jepsen-short, each fault once")
 	flag.BoolVar(&o.mixed, "mixed", false, "mixtures from the start, not only when each fault was alone once")
 	flag.BoolVar(&o.archive, "archive", false, "archive to a Postgres, and break that, too")

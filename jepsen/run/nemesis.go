@@ -45,7 +45,9 @@ type fault struct {
 	blind bool
 	// restarts: though it goes on aside, it takes nodes away for a moment.
 	restarts bool
-	do       action
+	// long: it takes a minute, and runs only if it is named.
+	long bool
+	do   action
 }
 
 type nemesis struct {
@@ -115,6 +117,8 @@ var kinds = []fault{
 	{kind: "wipe", class: alone, do: damage(nil)},
 	{kind: "replace-disks", class: alone, do: replaceDisks},
 	{kind: "hang-reads-rolling", class: alone, needs: layer, blind: true, do: restartBesideHangingReads},
+	{kind: "rolling-restarts", class: alone, long: true, do: restartPlainly},
+	{kind: "rotate", class: alone, long: true, do: rotate},
 	{kind: "clock-ttl", class: alone, needs: layer, do: wrongClockWithTTLs},
 	{kind: "truncate-file", class: alone, do: damage(truncate)},
 	{kind: "flip-bit", class: alone, do: damage(flip)},

@@ -48,7 +48,9 @@ func (n *nemesis) deck(only []string) (deck []fault, err error) {
 	has := n.has()
 	if len(only) == 0 {
 		for _, f := range kinds {
-			only = append(only, f.kind)
+			if !f.long {
+				only = append(only, f.kind)
+			}
 		}
 	}
 	for _, k := range only {
