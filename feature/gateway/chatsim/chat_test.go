@@ -31,6 +31,7 @@ type exchange struct {
 	reply     mark
 	signature mark
 	omitted   bool // the client has dropped the reply, or the user has deleted it
+	cutShort  bool // the client lacks the last words of a stopped reply
 	shortened bool
 }
 

@@ -25,6 +25,7 @@ const (
 
 	lost           check = "lost"
 	storedTwice    check = "stored-twice"
+	loggedTwice    check = "logged-twice" // a reply was hidden and stored again
 	storedRejected check = "stored-rejected"
 	storedDeleted  check = "stored-deleted"
 	storedPurged   check = "stored-purged"
@@ -280,16 +281,31 @@ func (c *chat) newSummaryMark() mark { return mark(fmt.Sprintf("%c%d", summary, 
 // first, and two that resend its replies.
 const minStay = 3
 
-// checkEnd judges the logs, and what the user's browser can open.
-func (c *chat) checkEnd() {
-	w := c.world
+// checkLogs judges the logs at the end of a chat. They also have the hidden messages.
+func (c *chat) checkLogs() {
+	ids := c.contexts
 	if c.hasPurge() {
-		for _, m := range marksIn(testnode.JSON(w.Logs(c.id))) {
+		ids = c.world.Listed("prefix=" + c.id)
+	}
+	for _, id := range ids {
+		logged := marksIn(c.world.OK("GET", testnode.ContextPath(id)+"/messages?limit=1000", nil).Text)
+		for _, m := range logged {
 			if c.purged[m] {
 				c.fail(storedPurged, m)
 			}
 		}
+		times := countsOf(logged)
+		for _, e := range c.tab {
+			if id == c.thread && times[e.reply] > 1 && c.intact[e.reply] && !e.shortened && !e.cutShort {
+				c.fail(loggedTwice, e.reply)
+			}
+		}
 	}
+}
+
+// checkBrowser judges which linked contexts the user's browser can open.
+func (c *chat) checkBrowser() {
+	w := c.world
 	if len(c.contexts) == 1 {
 		return
 	}

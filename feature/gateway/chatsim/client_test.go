@@ -146,7 +146,9 @@ func (c *chat) answer(e exchange) bool {
 		final.stopped = c.chance(12)
 	}
 	if final.stopped {
-		c.log("  the user stops the reply")
+		final.unseen = testnode.OneOf(c.rng, "", " And more")
+		e.cutShort = final.unseen != ""
+		c.log("  the user stops the reply, and misses %q", final.unseen)
 	} else {
 		e.signature = c.newMark(signature)
 		final.signature = e.signature

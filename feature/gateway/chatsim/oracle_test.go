@@ -56,8 +56,26 @@ func (c *chat) noteCorrection(old, corrected mark) {
 			c.notes[m] = corrected
 		}
 	}
-	// Another newest reply may also be a regeneration in another tab, and so replaces the whole answer.
-	c.intact[corrected] = c.intact[old] && old != c.tab[len(c.tab)-1].reply
+	c.intact[corrected] = c.intact[old]
+	if old != c.newestReply() {
+		return
+	}
+	// Another newest reply may also come from a regeneration in another tab, and so replaces all that
+	// follows its question.
+	c.intact[corrected] = false
+	for i := len(c.tab) - 1; c.tab[i].reply != old; i-- {
+		c.intact[c.tab[i].reply] = false
+	}
+}
+
+// newestReply returns the last reply that the next request has.
+func (c *chat) newestReply() mark {
+	for _, e := range slices.Backward(c.tab) {
+		if !e.omitted {
+			return e.reply
+		}
+	}
+	return ""
 }
 
 // noteDeletion records that the user deletes an exchange of the tab.
@@ -185,7 +203,7 @@ func (c *chat) expectsWindow() bool {
 
 // hasChangedHistory reports whether the client's history differs from the turns that it has made.
 func (c *chat) hasChangedHistory() bool {
-	differs := func(e exchange) bool { return e.omitted || e.file != "" || !c.intact[e.reply] }
+	differs := func(e exchange) bool { return e.omitted || e.cutShort || e.file != "" || !c.intact[e.reply] }
 	return c.revised || c.has(addsRetrieved) || slices.ContainsFunc(c.tab, differs)
 }
 

@@ -64,6 +64,7 @@ type request struct {
 	reply     message // the model's
 	signature mark    // of the reply's reasoning, if it has any
 	stopped   bool    // the user stops the reply after its text
+	unseen    string  // what the gateway has relayed beyond that, and the client has not read
 }
 
 func (r *request) encode(api *testnode.API, model string) string {
@@ -92,7 +93,7 @@ func (r *request) encode(api *testnode.API, model string) string {
 // respond is the model's side of a request.
 func (r *request) respond(w *testnode.Reply) {
 	if r.stopped {
-		w.Delta(r.reply.text)
+		w.Delta(r.reply.text + r.unseen)
 		<-w.Context().Done()
 		return
 	}

@@ -78,7 +78,8 @@ func (w *world) run(restartStep int) {
 		}
 	}
 	for _, c := range w.chats {
-		c.checkEnd()
+		c.checkLogs()
+		c.checkBrowser()
 		c.world = nil // the results outlive the node
 	}
 }
