@@ -25,7 +25,7 @@ var (
 	headerVary          = []byte("Vary")
 	varyOrigin          = []byte("Origin")
 	exposedHeaders      = []byte("Allow, Retry-After, WWW-Authenticate, X-Fastpaca-Ignored, X-Request-Id, X-Should-Retry, " +
-		"X-Fastpaca-Context, X-Fastpaca-Draft, X-Fastpaca-Truncated")
+		"X-Fastpaca-Context, X-Fastpaca-Draft, X-Fastpaca-Read, X-Fastpaca-Truncated")
 )
 
 const (

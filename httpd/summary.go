@@ -52,7 +52,8 @@ func (s *Server) serveClaim(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
-	claim := store.Claim{TurnRoom: s.turns.Budgets.Of(string(w.ID))}
+	// Only the server's own summarizer claims in process. A worker decides for itself.
+	claim := store.Claim{TurnRoom: s.turns.Budgets.Of(string(w.ID)), IfRead: w.local}
 	claim.TTLMs, claim.Renew, err = w.Parser.ParseClaim(text)
 	p := paramsOf(ctx)
 	claim.Limit, _ = p.optional("budget_tokens", 1)

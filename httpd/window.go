@@ -92,6 +92,9 @@ func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *
 	} else {
 		err = build()
 	}
+	if err == nil {
+		err = s.turns.NoteReader(&w.Op)
+	}
 	if err != nil {
 		return dst, err
 	}

@@ -91,6 +91,8 @@ type Claim struct {
 	// gateway's turns have. 0 means that it is not known.
 	Limit, TurnRoom uint64
 	Format          string
+	// IfRead claims nothing while Op.IsSummaryUnused, unless a reader has given the context a TurnRoom.
+	IfRead bool
 }
 
 // ClaimParameters is the feature that a Claim with a Limit or a Format needs.
@@ -111,7 +113,11 @@ func (op *Op) Claim(c Claim) (*state.Result, error) {
 			return nil, err
 		}
 		// The state machine cannot tell how many messages fit a number of tokens.
-		if config := op.View.Ext.Config; c.Limit > 0 || config.Policy.Summarize {
+		config := op.View.Ext.Config
+		if c.IfRead && c.TurnRoom == 0 && op.IsSummaryUnused() {
+			// The context is no longer due until its next write, so it holds up no other.
+			cmd = state.EncodePlannedClaim(cmd[:0], op.ID, c.TTLMs, 0, op.View.Version)
+		} else if c.Limit > 0 || config.Policy.Summarize {
 			through, err := op.Window.PlanClaim(&op.View, op.pooledHistory(), cmp.Or(c.Limit, config.TokenBudget), c.TurnRoom)
 			if err != nil {
 				return nil, op.history.Explain(err)

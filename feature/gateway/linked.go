@@ -103,6 +103,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	t.waited = parent.waited
 	t.compared = append(slices.Clip(parent.compared), comparedContext{parent.id, parent.Version})
 	t.id, t.parentPrompt = linkedID(info, "", thread), parent.Prompt
+	t.mayContinueParent = parent.MayContinue
 	if parent.parent != nil { // a guardrail opens like the side thread that it guards
 		t.id, t.want.Prompt = linkedID(info, fmt.Sprint(info.ID, want.Prompt), thread), 0
 	}
@@ -184,7 +185,11 @@ func (t *pendingTurn) checkParent(ctx context.Context) error {
 // a compaction. A sub-agent goes on too, but has other instructions.
 func (t *pendingTurn) markThread(ctx context.Context) {
 	continues := t.First > t.want.From && t.Cut == 0
-	if t.parent != nil && continues && t.want.Prompt != 0 && t.parentPrompt == t.want.Prompt {
+	followsNewestTurn := continues && t.want.Prompt != 0 && t.parentPrompt == t.want.Prompt
+	// With background requests, each turn replaces one, and the parent's newest turn may be one too.
+	// A chat that follows its title has other instructions than that.
+	isEstablished := t.Resumed && t.mayContinueParent
+	if t.parent != nil && (followsNewestTurn || isEstablished) {
 		_ = family.MarkThread(ctx, t.forks.Store().Finishing().Chat(t.id)) // the next turn tries again
 	}
 }

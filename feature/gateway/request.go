@@ -24,6 +24,8 @@ const (
 	headerWindow    = "X-Fastpaca-Window"
 	headerDraft     = "X-Fastpaca-Draft"
 	headerTruncated = "X-Fastpaca-Truncated"
+	// headerRead says whose history the model has read: "window" or "request".
+	headerRead = "X-Fastpaca-Read"
 	// headerFilesLeftOut counts the files in whose place the model got a note.
 	headerFilesLeftOut = "X-Fastpaca-Files-Left-Out"
 	// headerRetries counts the earlier attempts of the official SDKs, which send no

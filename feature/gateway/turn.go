@@ -67,6 +67,8 @@ type pendingTurn struct {
 	// parent is set if the context is a linked one. parentPrompt is that of its newest turn.
 	parent       *core.Info
 	parentPrompt uint16
+	// mayContinueParent is the Window.MayContinue of parent.
+	mayContinueParent bool
 	// compared are the contexts that have passed the request on to a linked one.
 	compared []comparedContext
 	// thread is the history of a stateless client. Nobody knows its context before the reply, so

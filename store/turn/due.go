@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -31,6 +32,31 @@ func (t *start) noteBudget(r *window.Request) {
 	} else {
 		t.leader.Budgets.ForgetTurnBudget(string(t.op.ID))
 	}
+}
+
+// noteUnread is noteBudget for a turn whose model reads a history that its client has changed.
+func (t *start) noteUnread() {
+	if !t.changed || t.ReadOnly || t.op.View.Ext == nil {
+		return
+	}
+	ext := t.op.View.Ext
+	t.summaryUnused = ext.Config.Policy.Summarize
+	t.op.WarnOfUnreadWindow(t.recall != nil, t.summaryUnused || len(ext.Head.SummaryMsgs()) > 0)
+}
+
+// NoteReader follows a read of op.Window. It makes a summary due that the gateway's turns have
+// left unused. Only the leader can do that, so a follower returns store.ErrNotLeader in this case.
+func (l *Leader) NoteReader(op *store.Op) error {
+	config := op.View.Ext.Config
+	needsSummary := op.Window.IsCut() || config.AboveTrigger(op.Window.Used(), config.TokenBudget)
+	if !needsSummary || !op.IsSummaryUnused() {
+		return nil
+	}
+	if op.Follower {
+		return store.ErrNotLeader
+	}
+	l.Budgets.Note(string(op.ID), config.TokenBudget, time.Now())
+	return nil
 }
 
 // noteBudgetAtEnd has the summarizer look at a context again. While the model replied, the turn that

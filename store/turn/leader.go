@@ -60,6 +60,9 @@ type start struct {
 	// selfContained says that the model can reply to the request alone: it holds a history, or
 	// none is stored.
 	selfContained bool
+	// changed says that the model reads the request only because the client has changed its history.
+	// summaryUnused is that of the record.
+	changed, summaryUnused bool
 	// outdated are the seqs of the late prompts that the window must lack, although they are still live.
 	outdated []uint64
 	// asSent is window.Turn.AsSent.
@@ -137,8 +140,10 @@ func (t *start) run(key string) error {
 	if waits || t.out.Place == Side || awaitsCreation {
 		return nil
 	}
+	t.noteUnread()
 	err = t.selectWindow()
 	if t.out.Record != nil {
+		t.out.Record.Record.SummaryUnused = t.summaryUnused
 		t.out.Record.Record.Prompt = t.Prompt
 	}
 	return err

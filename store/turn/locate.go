@@ -39,6 +39,11 @@ func (t *start) locate() error {
 	if out.Place == Side || out.Unseen {
 		out.Prompt = t.promptBefore(out.LastSeq + 1)
 	}
+	if out.Place == Side {
+		t.describeParent(&match)
+	} else {
+		t.describeThread()
+	}
 	if err := t.amend(&match); err != nil {
 		return err
 	}
@@ -87,6 +92,7 @@ func (t *start) chooseReading(match *Result) {
 	if match.Suspect {
 		out.First = len(t.Input)
 	}
+	t.changed = match.Differs && !t.isClientsThread()
 	tooMany := len(t.Input)-out.First > MaxInput
 	switch {
 	case t.Owner == OwnerClient, t.isClientsThread(), match.Differs, match.Suspect, tooMany:

@@ -36,11 +36,11 @@ export default async ({ server, browser }) => {
 /** Returns the number of model calls of the user u7. */
 async function sumsCalls({ api, create, open, page }) {
   let calls = 0;
-  const check = async (id, loaded, whole) => {
+  const check = async (id, loaded, whole, note = '') => {
     await open(id);
     await page.getByRole('button', { name: 'Sum all' }).click();
     const sum = await page.getByText('Whole log').textContent();
-    assert.equal(sum.split(': ')[1], billOf(whole), id);
+    assert.equal(sum.split(': ')[1], billOf(whole) + note, id);
     assert.equal(/Loaded: (.*? out)/.exec(await page.locator('fp-bill').textContent())[1], billOf(loaded), id);
     calls += whole;
   };
@@ -49,7 +49,7 @@ async function sumsCalls({ api, create, open, page }) {
   await create('chat', [question, reply(2)]);
   for (const seq of [2, 3]) await api('chat/rewrite', { from_seq: seq, messages: [reply(seq + 1)] });
   await create('chat', [question, reply(4), question, reply(8, { usage: 'much' })]);
-  await check('chat', 1, 3);
+  await check('chat', 1, 3, '; 1 call reported no usage');
 
   // The fork's own reply has the seq 4, which is also its forked_through_seq.
   await api('chat/fork', { id: 'fork', through_seq: 4 });

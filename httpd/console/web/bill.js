@@ -24,6 +24,8 @@ class Total {
   input = 0;
   cached = 0;
   output = 0;
+  /** The calls without a usage, as when a stream has not requested one. */
+  unreported = 0;
   /** @type {Set<string>} The model calls that were seen. */
   calls = new Set();
 
@@ -40,6 +42,7 @@ class Total {
       const isRepeated = 'fastpaca_step' in message && this.calls.has(call);
       this.calls.add(call);
       if (isRepeated || isCopied(message, context)) continue;
+      if (!turn.input && !turn.output) this.unreported++;
       this.input += turn.input;
       this.cached += turn.cached;
       this.output += turn.output;
@@ -48,8 +51,10 @@ class Total {
 
   /** @returns {string} */
   get text() {
-    if (!this.input && !this.output) return 'no recorded usage';
-    return `${count(this.input)} in (${count(this.cached)} cached), ${count(this.output)} out`;
+    const unreported = `${count(this.unreported)} ${this.unreported === 1 ? 'call' : 'calls'} reported no usage`;
+    if (!this.input && !this.output) return this.unreported ? unreported : 'no recorded usage';
+    const sum = `${count(this.input)} in (${count(this.cached)} cached), ${count(this.output)} out`;
+    return this.unreported ? `${sum}; ${unreported}` : sum;
   }
 }
 

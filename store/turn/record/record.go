@@ -54,6 +54,9 @@ type Record struct {
 	LeftOut map[string]Seqs `json:"left_out,omitempty"`
 	// Summary is the last seq that the summary in the request stands for.
 	Summary uint64 `json:"summary,omitempty"`
+	// SummaryUnused says that the client has changed its history, so the model has read that instead of a
+	// window with the policy "summarize".
+	SummaryUnused bool `json:"summary_unused,omitempty"`
 	// Cut says that the budget or the policy has dropped messages since the turn before.
 	Cut bool `json:"cut,omitempty"`
 	// FilesLeftOut counts the files of Sent in whose place the model got a note, after the

@@ -1,0 +1,96 @@
+package gateway_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestHeaderSaysWhatTheModelRead(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for mode, want := range map[string]string{"auto": "window request", "full": "window window", "record": "request request"} {
+			g.each(mode, func(g *rig, path, id string) {
+				s := &wordChat{rig: g, path: path, id: id, mode: mode}
+				s.play(afterThree()...)
+				unchanged := s.response.Header.Get("X-Fastpaca-Read")
+				s.play("Q1 Ax Q2 A2 Q3 A3 Q4 > A4")
+				require.Equal(t, want, unchanged+" "+s.response.Header.Get("X-Fastpaca-Read"))
+			})
+		}
+		require.NotContains(t, g.server.Log(), "gateway_window_unread", "these chats use no recall or summary")
+
+		s := &wordChat{rig: g, path: chat, id: "recalls", mode: "auto", headers: []string{"X-Fastpaca-Window", "recall_tokens=500"}}
+		s.play(afterThree()...)
+		require.NotContains(t, g.server.Log(), "gateway_window_unread")
+		s.play("Q1 Ax Q2 A2 Q3 A3 Q4 > A4", "Q1 Ax Q2 A2 Q3 A3 Q4 A4 Q5 > A5")
+		require.Equal(t, 1, strings.Count(g.server.Log(), "gateway_window_unread"))
+	})
+}
+
+func TestNoSummaryUntilTheWindowIsRead(t *testing.T) {
+	withNodes(t, 3, withSummarizer, func(t *testing.T, g *rig) {
+		s := summarized(g, "c", "auto")
+		bought, _ := s.converse(func(turn int, history []string) []string {
+			if turn == 3 {
+				history[1] = "Ax"
+			}
+			return history
+		})
+		require.Zero(t, bought)
+		require.Equal(t, 1, strings.Count(g.server.Log(), "gateway_window_unread"))
+
+		calls := g.Count()
+		s.play("+Anote", "restart")
+		time.Sleep(time.Minute)
+		require.Equal(t, calls, g.Count(), "a new leader buys none either")
+
+		follower := g.on(g.server.URLs[(g.server.LeaderOf("c")+1)%3])
+		follower.OK("GET", contextPath("c")+"/context", nil)
+		time.Sleep(10 * time.Second)
+		require.Contains(t, follower.OK("GET", contextPath("c")+"/context", nil).Text, "SUMMARY")
+	})
+}
+
+func TestConversationInALinkedContextIsShown(t *testing.T) {
+	tools := []doc{{"type": "function", "function": doc{"name": "read", "parameters": doc{"type": "object"}}}}
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		// send returns the mark of the context that has got the turn.
+		send := func(id string, hasTools bool, prompt string, said ...string) any {
+			body := request(chat, nil, said...)
+			body["messages"] = append([]doc{system(prompt)}, body["messages"].([]doc)...)
+			if hasTools {
+				body["tools"] = tools
+			}
+			stored := g.OK("POST", chat, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", "record").Header.Get("X-Fastpaca-Context")
+			return g.OK("GET", contextPath(stored), nil).Body()["metadata"].(doc)["gateway_linked"]
+		}
+		// thread takes three turns, and returns the mark after each.
+		thread := func(id string, hasTools bool, prompt string, said []string, between func(said []string)) (marks []any) {
+			for n := range 3 {
+				said = append(said, fmt.Sprint(prompt, " question ", n))
+				marks = append(marks, send(id, hasTools, prompt, said...))
+				said = append(said, fmt.Sprintf("answer %d.", g.Count()))
+				between(said)
+			}
+			return marks
+		}
+		nothing := func([]string) {}
+		shownAtLast, hidden := []any{true, true, "thread"}, []any{true, true, true}
+
+		send("titled", false, "TITLE", "A title, please.")
+		require.Equal(t, shownAtLast, thread("titled", false, "SELL", nil, nothing))
+
+		thread("compacted", true, "CODE", nil, nothing)
+		extract := func(said []string) { send("compacted", true, "EXTRACT", append(said, "Update the memory.")...) }
+		require.Equal(t, shownAtLast, thread("compacted", true, "CODE", []string{"A summary.", "Got it."}, extract))
+
+		send("agent", true, "CODE", "The task.")
+		require.Equal(t, hidden, thread("agent", true, "EXPLORE", nil, nothing), "a sub-agent in the first exchange")
+
+		thread("chat", false, "SELL", nil, nothing)
+		require.Equal(t, hidden, thread("chat", false, "GRADE", nil, nothing), "a side thread of a longer chat")
+	})
+}

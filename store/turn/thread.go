@@ -1,0 +1,54 @@
+package turn
+
+import "github.com/fastpaca/context-store/store/turn/record"
+
+// The user's conversation may go on in a linked context, as after a compaction, or after a title that came
+// first. A sub-agent goes on too. The parent and the linked context each know half of the difference.
+
+// describeParent sets Window.MayContinue for a Side request.
+func (t *start) describeParent(match *Result) {
+	if t.Thread >= Linked || t.op.View.Ext == nil {
+		return
+	}
+	// A sub-agent may start in an agent's first exchange, which has tools.
+	t.out.MayContinue = match.Single && !t.openedWithTools()
+	t.eachRecord(t.out.LastSeq+1, func(_ uint64, r *record.Record) bool {
+		t.out.MayContinue = t.out.MayContinue || t.Prompt != 0 && r.Prompt == t.Prompt
+		return !t.out.MayContinue
+	})
+}
+
+// describeThread sets Window.Resumed for a turn of a linked context.
+func (t *start) describeThread() {
+	if t.Thread < Linked || t.op.View.Ext == nil {
+		return
+	}
+	end := t.out.LastSeq + 1
+	if t.out.Cut > 0 {
+		end = t.out.Cut
+	}
+	log, resent := t.log(), 0
+	// The copies of the parent's replies have no record.
+	t.eachRecord(end, func(place uint64, _ *record.Record) bool {
+		reply := log.Shown(place)
+		if !reply.IsBlank() && t.isSent(reply.hash) {
+			resent++
+		}
+		t.out.Resumed = resent >= 2
+		return !t.out.Resumed
+	})
+}
+
+// eachRecord visits the newest turns that end before a place, while visit returns true.
+func (t *start) eachRecord(end uint64, visit func(place uint64, r *record.Record) bool) {
+	edits := t.op.View.Ext.Edits
+	place := edits.Down(end - 1)
+	for n := 0; n < maxSoughtTurn && place > 0; n++ {
+		json, _ := t.history.Lookup(edits.Shown(place))
+		r := record.Of(json)
+		if r != nil && !visit(place, r) {
+			return
+		}
+		place = edits.Down(place - 1)
+	}
+}
