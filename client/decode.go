@@ -32,12 +32,38 @@ func decodeResponse(body []byte, out any) error {
 	}
 	decoded := make([]Message, len(messages))
 	for i, raw := range messages {
+		m, isRendered := renderedMessage(raw)
+		if isRendered {
+			decoded[i] = m
+			continue
+		}
 		if err := decoded[i].UnmarshalJSON(raw); err != nil {
 			return err
 		}
 	}
 	window().Messages = decoded
 	return nil
+}
+
+// renderedMessage is Message.UnmarshalJSON for valid JSON in a provider's format, which it does not
+// validate again. It returns false for a message with the fields that the store adds.
+func renderedMessage(raw []byte) (m Message, ok bool) {
+	if raw[0] != '{' {
+		return Message{}, false
+	}
+	fields := jsonscan.ValidObject(raw, 0)
+	for fields.Next() {
+		switch string(jsonscan.Text(nil, fields.Key())) {
+		case "role":
+			m.Role = jsonscan.String(fields.Value())
+		case "id":
+			m.ID = jsonscan.String(fields.Value())
+		case "seq", "token_count", "inserted_at", "erased":
+			return Message{}, false
+		}
+	}
+	m.JSON = slices.Clone(raw)
+	return m, true
 }
 
 // cutArray returns text with an empty array in place of the one at a path of fields, and the

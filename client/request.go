@@ -106,7 +106,7 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 		}
 		defer func() { _ = resp.Body.Close() }()
 		status = resp.StatusCode
-		answer, err = io.ReadAll(io.LimitReader(resp.Body, answerMax+1))
+		answer, err = readBody(resp)
 		if err != nil {
 			return &lostError{node: node, err: err, sent: true, cut: true}
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +13,17 @@ import (
 
 // maxIgnoredNames bounds the names that a client remembers having warned about.
 const maxIgnoredNames = 256
+
+// maxPreallocated bounds the memory that a response gets for its Content-Length alone.
+const maxPreallocated = 1 << 20
+
+// readBody reads at most one byte more than answerMax.
+func readBody(resp *http.Response) ([]byte, error) {
+	announced := min(max(resp.ContentLength, 0), maxPreallocated)
+	body := bytes.NewBuffer(make([]byte, 0, announced+bytes.MinRead))
+	_, err := body.ReadFrom(io.LimitReader(resp.Body, answerMax+1))
+	return body.Bytes(), err
+}
 
 // call is Do for a route whose response is known: a JSON object with one of these fields, or 204 if
 // none is given. Any other 2xx comes from a login page or another service, and is not a success.
