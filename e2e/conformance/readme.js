@@ -20,5 +20,5 @@ for (const [n, code] of examples.entries()) {
   await writeFile(`readme-${n}.mjs`, own);
   await import(`./readme-${n}.mjs`);
 }
-assert.deepEqual(printed, ['true', 'Is the A-19 in stock?', 'Is the A-19 in stock? And the B-20?']);
+assert.deepEqual(printed, ['true', 'true', 'Is the A-19 in stock?', 'Is the A-19 in stock? And the B-20?']);
 process.stdout.write('all as expected\n');

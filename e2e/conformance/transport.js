@@ -1,8 +1,10 @@
 // The driver of the TypeScript client for the shared transport cases; see e2e/transport.
 import { FastpacaError, createClient } from '@fastpaca/fastpaca';
 
-const [call, timeoutMs, clients] = process.argv.slice(2);
-const fetch = process.env.HTTP_PROXY && (await import('@fastpaca/fastpaca/proxy')).proxyFetch();
+const [kind, call, timeoutMs, clients] = process.argv.slice(2);
+let fetch;
+if (kind === 'node') fetch = (await import('@fastpaca/fastpaca/node')).nodeFetch();
+else if (process.env.HTTP_PROXY) fetch = (await import('@fastpaca/fastpaca/proxy')).proxyFetch();
 const chat = () => createClient({ fetch, timeoutMs: Number(timeoutMs) }).conversation('c');
 const calls = {
   append: () => chat().append({ role: 'user', content: 'hi' }),

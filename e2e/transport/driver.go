@@ -17,7 +17,18 @@ type driver func(t *testing.T, env []string, args ...string) string
 
 // Run runs each case with the driver program that command starts.
 func Run(t *testing.T, command ...string) {
-	runCases(t, func(t *testing.T, env []string, args ...string) string {
+	runCases(t, programDriver(command))
+}
+
+// RunWithoutProxies is Run for a client that does not read the proxy variables.
+func RunWithoutProxies(t *testing.T, command ...string) {
+	direct := slices.DeleteFunc(loadCases(t), func(c testCase) bool { return c.Proxy })
+	runEach(t, direct, programDriver(command))
+}
+
+// programDriver starts command for each call.
+func programDriver(command []string) driver {
+	return func(t *testing.T, env []string, args ...string) string {
 		cmd := exec.CommandContext(t.Context(), command[0], slices.Concat(command[1:], args)...)
 		cmd.Env = append(slices.DeleteFunc(os.Environ(), affectsTransport), env...)
 		var stderr bytes.Buffer
@@ -25,7 +36,7 @@ func Run(t *testing.T, command ...string) {
 		out, err := cmd.Output()
 		require.NoError(t, err, "%s%s", out, &stderr)
 		return strings.TrimSpace(string(out))
-	})
+	}
 }
 
 // RunForking is Run for a program whose start costs more than its call. It starts once, reads a line

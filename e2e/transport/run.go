@@ -39,10 +39,18 @@ type testCase struct {
 }
 
 func runCases(t *testing.T, drive driver) {
+	runEach(t, loadCases(t), drive)
+}
+
+func loadCases(t *testing.T) []testCase {
 	var cases []testCase
 	decoder := json.NewDecoder(bytes.NewReader(casesJSON))
 	decoder.DisallowUnknownFields()
 	require.NoError(t, decoder.Decode(&cases))
+	return cases
+}
+
+func runEach(t *testing.T, cases []testCase, drive driver) {
 	for _, c := range cases {
 		if c.Calls == nil {
 			c.Calls = []string{"append"}

@@ -325,7 +325,7 @@ export class FastpacaClient {
   async open(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
     if (!isRead(method)) rejectDryRun('open', options);
     this.transport.checks.options('open', options);
-    return this.transport.send(method, belowV1(path), options, async response => response);
+    return this.transport.send(method, belowV1(path), { ...options, stream: true }, async response => response);
   }
 }
 

@@ -31,6 +31,7 @@ export async function* follow<E extends { type: string }>(
         query: { ...query, cursor },
         headers: { Accept: 'text/event-stream' },
         signal: connection.signal,
+        stream: true,
       };
       const response = await transport.send('GET', path, options, async answer => answer);
       if (response.status === 204) return; // the context was deleted, and we know it

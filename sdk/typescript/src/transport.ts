@@ -3,6 +3,7 @@ import { Checks } from './checks.js';
 import { FastpacaError, errorOf } from './errors.js';
 import { type Preferred, Probes, preferredOf } from './nodes.js';
 import { fetchWrite } from './redirect.js';
+import { textFetchOf } from './text-fetch.js';
 import { Throttle } from './throttle.js';
 import { after, onAbort, overloadPauseOf, pauseOf, sleep, unless } from './wait.js';
 import { DEFAULT_CACHE_BYTES, WindowCache } from './window-cache.js';
@@ -63,6 +64,8 @@ export interface RequestOptions extends WriteOptions {
 export interface OwnRequest extends RequestOptions {
   /** Parameters that the client makes up for if an older server ignores them. */
   optional?: readonly string[];
+  /** The caller gets the response itself. Otherwise it may only be a TextResponse. */
+  stream?: boolean;
 }
 
 const DEFAULT_URL = 'http://localhost:4000/v1';
@@ -104,6 +107,7 @@ interface Prepared {
   init: RequestInit & { headers: Record<string, string>; body: string | undefined };
   signal: AbortSignal | undefined;
   optional: readonly string[];
+  stream: boolean;
 }
 
 export class Transport {
@@ -215,12 +219,13 @@ export class Transport {
       init: { method, headers, body: options.body === undefined ? undefined : JSON.stringify(options.body) },
       signal: options.signal,
       optional: options.optional ?? [],
+      stream: options.stream ?? false,
     };
   }
 
   /** Sends the request once. `patience` is the time for the head of the answer, which a `probe` may cut short. */
   private async attempt<T>(
-    { call, target, init, signal, optional }: Prepared,
+    { call, target, init, signal, optional, stream }: Prepared,
     base: string,
     end: number,
     { patience, probe }: { patience: number; probe: boolean },
@@ -233,16 +238,22 @@ export class Transport {
     let timer = after(Math.min(left, patience), late);
     let open = false;
     try {
-      const headers = { ...init.headers, ...(await unless(abort.signal, this.authorization())) };
+      const keyMayHang = typeof this.config.apiKey === 'function';
+      const authorization = await unless(keyMayHang ? abort.signal : undefined, this.authorization());
+      const headers = Object.assign({}, init.headers, authorization);
       checkHeaders(call, headers);
-      const send = this.config.fetch ?? fetch;
+      const chosen = this.config.fetch ?? fetch;
+      const send = stream ? chosen : textFetchOf(chosen);
       const sent = { ...init, headers, signal: abort.signal };
       const request = isRead(init.method!) ? send(base + target, sent) : fetchWrite(send, base + target, sent);
       const dead = () => abort.abort(new Error('it does not respond'));
-      const endWatch = probe ? this.probes.watch(send, base, dead) : undefined;
+      const endWatch = probe ? this.probes.watch(chosen, base, dead) : undefined;
       const response = await unless(abort.signal, request).finally(endWatch);
-      clearTimeout(timer);
-      timer = after(end - Date.now(), late);
+      if (patience < left) {
+        // The body has all the time that is left.
+        clearTimeout(timer);
+        timer = after(end - Date.now(), late);
+      }
       if (!response.ok) return refusal(call, response, await unless(abort.signal, response.text()));
       this.warnIgnored(call, response, optional);
       const value = await unless(abort.signal, read(response));
@@ -289,6 +300,8 @@ export class Transport {
 
 /** Throws what cannot be sent. From fetch, that error would look like one of the network. */
 function checkHeaders(call: string, headers: Record<string, string>): void {
+  // Headers is slow, and accepts all of these.
+  if (Object.entries(headers).every(([name, value]) => /^[\w-]+$/.test(name) && /^[ -~]*$/.test(value))) return;
   try {
     new Headers(headers);
   } catch (cause) {
