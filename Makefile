@@ -261,9 +261,10 @@ build-older:
 	$(STATIC) $(GO) run ./jepsen/released/older bin/fastpaca-older
 
 JEPSEN_SEED ?= 0
-jepsen: build-faults build-older ## real processes through every fault, 3 and then 5 nodes, about 12 minutes; jepsen/out has the report
+jepsen: build-faults build-older ## real processes through every fault, 3 and then 5 nodes, about 15 minutes; jepsen/out has the report
 	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 5m -archive -seed $(JEPSEN_SEED)
 	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -nodes 5 -older= -duration 6m -archive -seed $(JEPSEN_SEED)
+	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -short -faults rotate,rolling-restarts -duration 15m -seed $(JEPSEN_SEED)
 
 jepsen-long: build-faults build-older ## the same, an hour each
 	nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 1h -archive -seed $(JEPSEN_SEED)

@@ -58,6 +58,9 @@ func podVariables(podName string, container any) []string {
 	for _, e := range list {
 		value, _ := at(e, "value").(string)
 		if key, ok := at(e, "valueFrom", "secretKeyRef", "key").(string); ok {
+			if key == "cluster-secret-previous" || key == "retired-secrets" {
+				continue // only a rotation adds these
+			}
 			value = strings.Repeat(key, 6)
 		}
 		env = append(env, fmt.Sprint(at(e, "name"), "=", strings.ReplaceAll(value, "$(POD_NAME)", podName)))

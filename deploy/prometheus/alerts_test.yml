@@ -493,6 +493,7 @@ tests:
       - {series: 'fastpaca_peer_connect_rejected{job="a",instance="n2",peer="n3",reason="tls"}', values: '1x10'}
       - {series: 'fastpaca_peer_connect_rejected{job="b",instance="n4",peer="n5",reason="tls"}', values: '0x10'}
       - {series: 'fastpaca_tls_files_unusable{job="b",instance="n4"}', values: '1x10'}
+      - {series: 'fastpaca_peer_connect_rejected{job="c",instance="n7",peer="n8",reason="tls"}', values: '0x10'}
       - {series: 'fastpaca_tls_files_unusable{job="c",instance="n7"}', values: '1x2 0x8'}
     alert_rule_test:
       - {alertname: FastpacaRestartUnsafe, eval_time: 4m}
