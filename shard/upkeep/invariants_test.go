@@ -95,7 +95,7 @@ func TestRepairLeavesOutPurgedText(t *testing.T) {
 func TestRecordOfASnapshotFileIsNoGarbage(t *testing.T) {
 	s := newScript(t)
 	s.replica.machine.SweepAll(1)
-	s.snapshot()
+	s.writeSnapshot()
 	held := s.idle.Held(s.shard.id)
 	require.NotEmpty(t, held)
 	require.Empty(t, s.replica.machine.ColdRefs())
