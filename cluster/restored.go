@@ -109,7 +109,7 @@ func enterRestored(opt *Options) error {
 	pm.Recovery = place.Recovery{
 		Revision: 1, Standby: place.Restored, FencedMs: s.FencedMs, BackupMs: s.BackupMs, Mark: s.Mark, StoreID: s.StoreID,
 	}
-	r, err := shard.NewRestorer(dir.Path)
+	r, err := shard.NewRestorer(dir.Path, 1)
 	if err != nil {
 		return err
 	}

@@ -20,13 +20,14 @@ type Restorer struct {
 	files   datadir.Dir
 	history *history.Store
 	idle    *history.Idle
-	cold    *history.IdleWriter // of the shard at hand
 }
 
-// NewRestorer opens dir for a restore. It may hold the files of an interrupted one.
-func NewRestorer(dir string) (*Restorer, error) {
+// NewRestorer opens dir for a restore. It may hold the files of an interrupted one. atOnce is the
+// number of shards that will be written at a time.
+func NewRestorer(dir string, atOnce int) (*Restorer, error) {
 	files := datadir.Dir{FS: wal.OS(), Path: dir}
-	h, err := history.Open(history.Options{FS: files.FS, Dir: datadir.HistoryDir(dir), Shards: state.Shards})
+	// The store has an encoder for every second core, since a node keeps the others for requests.
+	h, err := history.Open(history.Options{FS: files.FS, Dir: datadir.HistoryDir(dir), Shards: state.Shards, Cores: 2 * atOnce})
 	if err != nil {
 		return nil, err
 	}
@@ -35,14 +36,11 @@ func NewRestorer(dir string) (*Restorer, error) {
 		h.Close()
 		return nil, err
 	}
-	return &Restorer{files: files, history: h, idle: idle, cold: idle.Writer(0)}, files.Create()
+	return &Restorer{files: files, history: h, idle: idle}, files.Create()
 }
 
 // Close releases the files.
-func (r *Restorer) Close() {
-	r.cold.Abort()
-	r.history.Close()
-}
+func (r *Restorer) Close() { r.history.Close() }
 
 // Snapshots returns the index of the snapshot of each group that has one.
 func (r *Restorer) Snapshots() (map[uint32]uint64, error) {
@@ -54,19 +52,33 @@ func (r *Restorer) Snapshots() (map[uint32]uint64, error) {
 	return indexes, err
 }
 
-// Reset begins a shard, and removes what an earlier attempt wrote for it.
-func (r *Restorer) Reset(shard uint32) error {
-	r.cold.Abort()
-	r.cold = r.idle.Writer(shard)
-	return errors.Join(r.history.Forget(shard), r.idle.Forget(shard))
+// ShardRestorer writes the files of one shard. Those of different shards may run concurrently.
+type ShardRestorer struct {
+	dir   *Restorer
+	shard uint32
+	cold  *history.IdleWriter
 }
 
-// Cold returns the cold tier of the shard at hand, for state.Machine.MoveToCold.
-func (r *Restorer) Cold() state.ColdWriter { return r.cold }
+// Shard returns the writer of a shard. Call its Reset first, and its Close last.
+func (r *Restorer) Shard(shard uint32) *ShardRestorer {
+	return &ShardRestorer{dir: r, shard: shard, cold: r.idle.Writer(shard)}
+}
+
+// Reset removes what an earlier attempt wrote for the shard.
+func (r *ShardRestorer) Reset() error {
+	r.cold.Abort()
+	return errors.Join(r.dir.history.Forget(r.shard), r.dir.idle.Forget(r.shard))
+}
+
+// Close drops the records that Finish has not committed.
+func (r *ShardRestorer) Close() { r.cold.Abort() }
+
+// Cold returns the cold tier of the shard, for state.Machine.MoveToCold.
+func (r *ShardRestorer) Cold() state.ColdWriter { return r.cold }
 
 // WriteHistory writes one history file. each supplies the messages in the order of (key, seq).
-func (r *Restorer) WriteHistory(shard uint32, each func(add func(key []byte, seq uint64, json []byte) error) error) error {
-	w, err := r.history.Writer(shard)
+func (r *ShardRestorer) WriteHistory(each func(add func(key []byte, seq uint64, json []byte) error) error) error {
+	w, err := r.dir.history.Writer(r.shard)
 	if err != nil {
 		return err
 	}
@@ -77,19 +89,12 @@ func (r *Restorer) WriteHistory(shard uint32, each func(add func(key []byte, seq
 	return w.Commit()
 }
 
-// WriteShard completes a shard: it fences m and writes it as a snapshot.
-func (r *Restorer) WriteShard(m *state.Machine, places uint32, fenceMs int64) error {
+// Finish completes the shard: it fences m and writes it as a snapshot with at least that many places.
+func (r *ShardRestorer) Finish(m *state.Machine, places uint32, fenceMs int64) error {
 	c := m.FinishRestore(places, fenceMs, restoredTerm)
 	c.SetMeta(soleVoterMeta())
 	c.MoveIdleTo(r.cold)
-	return r.writeSnapshot(c)
-}
-
-// soleVoterMeta is the membership of every restored group: the first node of a cluster.
-func soleVoterMeta() []byte { return raft.AppendConf(nil, &raft.Conf{Voters: []uint64{1}}) }
-
-func (r *Restorer) writeSnapshot(c capture) error {
-	_, err := r.files.Write(c.Info().Shard, c.Info().Index, func(w io.Writer) error {
+	_, err := r.dir.files.Write(r.shard, c.Info().Index, func(w io.Writer) error {
 		if _, err := c.WriteTo(w); err != nil {
 			return err
 		}
@@ -98,11 +103,18 @@ func (r *Restorer) writeSnapshot(c capture) error {
 	return err
 }
 
+// soleVoterMeta is the membership of every restored group: the first node of a cluster.
+func soleVoterMeta() []byte { return raft.AppendConf(nil, &raft.Conf{Voters: []uint64{1}}) }
+
 // BeginLog writes the snapshot of the placement group, and a log that continues after all
 // snapshots. It can be repeated until a node has opened the directory.
 func (r *Restorer) BeginLog(placement []byte, segmentBytes int64) error {
 	info := state.SnapshotInfo{Shard: PlacementGroup, Index: 1, Term: restoredTerm, Meta: soleVoterMeta()}
-	if err := r.writeSnapshot(&placementCapture{info: info, raw: placement}); err != nil {
+	_, err := r.files.Write(info.Shard, info.Index, func(w io.Writer) error {
+		_, err := (&placementCapture{info: info, raw: placement}).WriteTo(w)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	indexes, err := r.Snapshots()

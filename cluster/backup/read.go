@@ -119,22 +119,37 @@ func (p *packReader) loadShard(ctx context.Context, id uint32, top *shardRoot, c
 		return nil, nil, t, err
 	}
 	for _, e := range c.sorted() {
-		tail, err := p.loadContext(ctx, m, e)
+		old, err := p.addContext(ctx, m, e)
 		if err != nil {
-			return nil, nil, t, e.failed(err)
-		}
-		if t.add(e.totals()); len(tail) > 0 && e.Runs[0].From < tail[0].Seq {
-			rest = append(rest, older{entry: e, key: m.HistoryKey(e.Place), before: tail[0].Seq})
-		}
-		if p.cold == nil {
-			continue
-		}
-		if err := m.MoveToCold(p.cold); err != nil {
 			return nil, nil, t, err
+		}
+		t.add(e.totals())
+		if old != nil {
+			rest = append(rest, *old)
 		}
 	}
 	slices.SortFunc(rest, func(a, b older) int { return strings.Compare(a.key, b.key) })
 	return m, rest, t, nil
+}
+
+// addContext builds a context in m, and moves it to the cold tier. old is nil if it has no older messages.
+func (p *packReader) addContext(ctx context.Context, m *state.Machine, e *entry) (old *older, err error) {
+	release, err := p.memory.reserveTail(ctx, e)
+	if err != nil {
+		return nil, err // a cancellation, which must not pass for corruption
+	}
+	defer release()
+	tail, err := p.loadContext(ctx, m, e)
+	if err != nil {
+		return nil, e.failed(err)
+	}
+	if len(tail) > 0 && e.Runs[0].From < tail[0].Seq {
+		old = &older{entry: e, key: m.HistoryKey(e.Place), before: tail[0].Seq}
+	}
+	if p.cold == nil {
+		return old, nil
+	}
+	return old, m.MoveToCold(p.cold)
 }
 
 func (p *packReader) loadContext(ctx context.Context, m *state.Machine, e *entry) (tail []ring.Stored, err error) {

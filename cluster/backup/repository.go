@@ -62,7 +62,7 @@ func repositoryOn(s storage, location string) *Repository {
 		return e
 	})
 	r.decoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(decodedMax))
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(decodedMax), zstd.WithDecoderConcurrency(r.restoreWorkers()))
 		return d
 	})
 	return r

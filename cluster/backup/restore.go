@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fastpaca/context-store/cluster"
@@ -19,7 +20,8 @@ import (
 // starts on the directory until it has succeeded. After an interruption the same call resumes.
 //
 // It leaves out the contexts that depend on a corrupt or missing object, and tells lost of them. If
-// lost is nil, such an object is an error.
+// lost is nil, such an object is an error. Several shards are restored at a time, but the calls of progress
+// and lost never overlap.
 func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progress func(shards int), lost func(Loss)) error {
 	top, err := r.root(ctx, m)
 	if err != nil {
@@ -29,35 +31,62 @@ func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progr
 		Source:  "backup " + m.ID + " of store " + m.StoreID,
 		StoreID: m.StoreID, Rules: top.Rules, BackupMs: top.NowMs, Mark: top.Mark, Revoked: top.Revoked,
 	}
-	return FillDirectory(dir, s, progress, func(files *shard.Restorer, id uint32) (*state.Machine, uint32, error) {
-		if err := ctx.Err(); err != nil {
-			return nil, 0, err
+	var terminal sync.Mutex
+	progress = withLock(&terminal, progress)
+	lost = withLock(&terminal, lost)
+	return FillDirectory(ctx, dir, s, r.restoreWorkers(), progress, func(ctx context.Context, files *shard.ShardRestorer, id uint32) error {
+		release, err := r.memory.reserve(ctx, restoreCost(top.contextsIn(id)))
+		if err != nil {
+			return err
 		}
-		p := &packReader{Repository: r}
-		var m *state.Machine
-		err := r.withContent(ctx, id, &top.Shards[id], lost, func(c shardContent) (err error) {
-			if p.cold != nil { // it begins again, without corrupt contexts
-				if err := files.Reset(id); err != nil {
-					return err
-				}
-			}
-			p.cold = files.Cold()
-			var rest []older
-			m, rest, _, err = p.loadShard(ctx, id, &top.Shards[id], c)
-			if err != nil || len(rest) == 0 {
-				return err
-			}
-			return files.WriteHistory(id, func(add func([]byte, uint64, []byte) error) error { return p.eachOlder(ctx, rest, add) })
-		})
-		return m, top.Shards[id].Places, err
+		defer release()
+		m, err := r.restoreContent(ctx, files, id, &top.Shards[id], lost)
+		if err != nil {
+			return err
+		}
+		return files.Finish(m, top.Shards[id].Places, s.FencedMs)
 	})
 }
 
-// FillDirectory runs a restore into a data directory. build is called for one shard at a time. It
-// writes the shard's history, and returns its state and how many places it has at least.
+// withLock returns a function that calls f under mu, or nil if f is nil.
+func withLock[T any](mu *sync.Mutex, f func(T)) func(T) {
+	if f == nil {
+		return nil
+	}
+	return func(value T) {
+		mu.Lock()
+		defer mu.Unlock()
+		f(value)
+	}
+}
+
+// restoreContent writes the records and the history of a shard, and returns its state.
+func (r *Repository) restoreContent(
+	ctx context.Context, files *shard.ShardRestorer, id uint32, top *shardRoot, lost func(Loss),
+) (m *state.Machine, err error) {
+	p := &packReader{Repository: r}
+	err = r.withContent(ctx, id, top, lost, func(c shardContent) (err error) {
+		if p.cold != nil { // it begins again, without corrupt contexts
+			if err := files.Reset(); err != nil {
+				return err
+			}
+		}
+		p.cold = files.Cold()
+		var rest []older
+		m, rest, _, err = p.loadShard(ctx, id, top, c)
+		if err != nil || len(rest) == 0 {
+			return err
+		}
+		return files.WriteHistory(func(add func([]byte, uint64, []byte) error) error { return p.eachOlder(ctx, rest, add) })
+	})
+	return m, err
+}
+
+// FillDirectory runs a restore into a data directory, and sets s.FencedMs. It calls write for each shard
+// that an earlier attempt has not finished, for atOnce of them at a time. write ends with files.Finish.
 func FillDirectory(
-	dir string, s *cluster.RestoreState, progress func(shards int),
-	build func(files *shard.Restorer, shard uint32) (m *state.Machine, places uint32, err error),
+	ctx context.Context, dir string, s *cluster.RestoreState, atOnce int, progress func(shards int),
+	write func(ctx context.Context, files *shard.ShardRestorer, shard uint32) error,
 ) error {
 	if err := beginRestore(dir, s); err != nil {
 		return err
@@ -67,7 +96,7 @@ func FillDirectory(
 		return err
 	}
 	defer lock.Close()
-	files, err := shard.NewRestorer(dir)
+	files, err := shard.NewRestorer(dir, atOnce)
 	if err != nil {
 		return err
 	}
@@ -76,22 +105,29 @@ func FillDirectory(
 	if err != nil {
 		return err
 	}
-	for id := range uint32(state.Shards) {
+	var mu sync.Mutex
+	done := 0
+	err = eachShard(ctx, atOnce, func(ctx context.Context, id uint32) error {
 		if _, ok := finished[id]; !ok {
-			if err := files.Reset(id); err != nil {
+			own := files.Shard(id)
+			defer own.Close()
+			if err := own.Reset(); err != nil {
 				return err
 			}
-			m, places, err := build(files, id)
-			if err == nil {
-				err = files.WriteShard(m, places, s.FencedMs)
-			}
-			if err != nil {
+			if err := write(ctx, own, id); err != nil {
 				return err
 			}
 		}
+		mu.Lock()
+		defer mu.Unlock()
+		done++
 		if progress != nil {
-			progress(int(id) + 1)
+			progress(done)
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	s.Complete = true
 	return s.Write(dir)

@@ -33,7 +33,7 @@ type rebuild struct {
 	store   archive.Recoverable
 	journal map[string][]archive.PurgeRecord
 	roots   *families
-	files   *shard.Restorer
+	files   *shard.ShardRestorer
 	gap     func(id string, missing uint64)
 }
 
@@ -63,10 +63,14 @@ func FromArchive(
 	if err != nil {
 		return b.Recovered, err
 	}
-	err = backup.FillDirectory(dir, restored, progress, func(files *shard.Restorer, id uint32) (*state.Machine, uint32, error) {
+	const atOnce = 1 // the shards share b
+	err = backup.FillDirectory(ctx, dir, restored, atOnce, progress, func(ctx context.Context, files *shard.ShardRestorer, id uint32) error {
 		b.files = files
 		m, err := b.shard(ctx, id, contexts[id])
-		return m, 0, err
+		if err != nil {
+			return err
+		}
+		return files.Finish(m, 0, restored.FencedMs)
 	})
 	return b.Recovered, err
 }
@@ -130,7 +134,7 @@ func (b *rebuild) spill(id uint32, m *state.Machine) error {
 		return nil
 	}
 	defer m.EndSpill(sp)
-	return b.files.WriteHistory(id, sp.Each)
+	return b.files.WriteHistory(sp.Each)
 }
 
 func (b *rebuild) context(ctx context.Context, c *archive.Listed, apply func(cmd []byte) error) error {
