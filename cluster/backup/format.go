@@ -163,8 +163,12 @@ func (r *Repository) cachedListing(ctx context.Context, name string, cache map[s
 	for ; name != ""; name = chain[len(chain)-1].Parent {
 		x := cache[name]
 		if x == nil {
-			x = &index{}
-			if err := r.getJSON(ctx, name, x); err != nil {
+			text, err := r.getCompressed(ctx, name)
+			if err != nil {
+				return nil, err
+			}
+			x, err = decodeIndex(text)
+			if err != nil {
 				return nil, err
 			}
 			cache[name] = x
