@@ -19,18 +19,19 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
-// Dir is a data directory. It has no state in memory. The caller keeps operations on the files of
-// one group apart, except where a method says otherwise.
+// Dir is a data directory. The caller keeps operations on the files of one group apart, except where a
+// method says otherwise.
 type Dir struct {
 	FS   walfs.FS
 	Path string
 	// Paced creates the snapshot files, so that writing them yields to requests. nil means FS.
 	Paced walfs.FS
+	// Listings, if not nil, finds the files of a group. FS and Paced must then write through it.
+	Listings *Listings
 	// Fatal is called after a failed sync, whose error is also returned. It may be nil for a caller
 	// that stops at any error.
 	Fatal func(error)
@@ -63,25 +64,35 @@ func (d Dir) checkSync(path string, err error) error {
 	return err
 }
 
-// list returns the files of dir whose names begin with prefix, ordered by group and number.
-func (d Dir) list(dir, prefix string) ([]file, error) {
+// list returns the files of dir, ordered by group and number.
+func (d Dir) list(dir string) ([]file, error) {
 	names, err := d.FS.List(dir)
 	if err != nil {
 		return nil, err
 	}
 	var files []file
 	for _, name := range names {
-		if strings.HasPrefix(name, prefix) {
-			files = append(files, parse(dir, name))
-		}
+		files = append(files, parse(dir, name))
 	}
 	return files, nil
 }
 
 // listGroup returns the files of these kinds that a group has in snap/.
 func (d Dir) listGroup(group uint32, kinds ...kind) ([]file, error) {
-	files, err := d.list(SnapDir(d.Path), groupPrefix(group))
-	return slices.DeleteFunc(files, func(f file) bool { return !slices.Contains(kinds, f.kind) }), err
+	listings := d.Listings
+	if listings == nil {
+		listings = NewListings(d.FS) // for this call alone
+	}
+	dir := SnapDir(d.Path)
+	names, err := listings.ListGroup(dir, group)
+	var files []file
+	for _, name := range names {
+		f := parse(dir, name)
+		if slices.Contains(kinds, f.kind) {
+			files = append(files, f)
+		}
+	}
+	return files, err
 }
 
 // remove removes a file, which may be gone already: the snapshotter and the eraser both remove old

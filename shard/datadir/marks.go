@@ -29,7 +29,7 @@ func (d Dir) MarkLeft(group uint32, last uint64) error {
 
 // DropMarks durably removes the marks of all groups from snap/.
 func (d Dir) DropMarks() error {
-	files, err := d.list(SnapDir(d.Path), "")
+	files, err := d.list(SnapDir(d.Path))
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (d Dir) ClearUnerased(shard uint32) error {
 
 // listLost returns the marks of one kind in lost/, which most nodes never create.
 func (d Dir) listLost(k kind) ([]file, error) {
-	files, err := d.list(lostDir(d.Path), "")
+	files, err := d.list(lostDir(d.Path))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -17,7 +17,7 @@ func (d Dir) Recover(load func(replicas []Replica) error) error {
 	if err := d.FS.MkdirAll(SnapDir(d.Path)); err != nil {
 		return err
 	}
-	files, err := d.list(SnapDir(d.Path), "")
+	files, err := d.list(SnapDir(d.Path))
 	if err != nil {
 		return err
 	}

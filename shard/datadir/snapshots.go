@@ -34,7 +34,7 @@ func (d Dir) Snapshots(group uint32) (snapshots []Snapshot, err error) {
 
 // Newest returns the newest snapshot of each group that has one.
 func (d Dir) Newest() (map[uint32]Snapshot, error) {
-	files, err := d.list(SnapDir(d.Path), "")
+	files, err := d.list(SnapDir(d.Path))
 	newest := map[uint32]Snapshot{}
 	for _, f := range files {
 		if f.kind == kindSnapshot {

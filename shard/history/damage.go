@@ -261,7 +261,7 @@ func (s *Store) Forget(shard uint32) error {
 // removeDamaged removes the history files of a shard that are none of files. The caller holds
 // writing.
 func (s *Store) removeDamaged(shard uint32, files []*file) error {
-	return removeOthers(s.opt.FS, s.opt.Dir, shard, func(path string) bool {
+	return s.removeOthers(s.opt.Dir, shard, func(path string) bool {
 		return slices.ContainsFunc(files, func(h *file) bool { return h.path == path })
 	})
 }

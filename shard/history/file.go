@@ -73,15 +73,15 @@ func parseErased(name string) (shard uint32, from, to, rev uint64, ok bool) {
 
 // removeOthers removes the files of a shard in dir that keep does not select, unfinished ones too.
 // It does not sync dir.
-func removeOthers(fsys walfs.FS, dir string, shard uint32, keep func(path string) bool) error {
-	names, err := fsys.List(dir)
+func (s *Store) removeOthers(dir string, shard uint32, keep func(path string) bool) error {
+	names, err := s.opt.ListShard(dir, shard)
 	prefix := fmt.Sprintf("%03d-", shard)
 	for _, name := range names {
 		if !strings.HasPrefix(name, prefix) {
 			continue
 		}
 		if path := filepath.Join(dir, name); !keep(path) {
-			if failed := fsys.Remove(path); !errors.Is(failed, fs.ErrNotExist) {
+			if failed := s.opt.FS.Remove(path); !errors.Is(failed, fs.ErrNotExist) {
 				err = errors.Join(err, failed)
 			}
 		}

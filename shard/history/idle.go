@@ -340,7 +340,7 @@ func (d *Idle) Forget(shard uint32) error {
 // compacted, those with a corrupt index, and what failed writers have left.
 func (d *Idle) removeUnlisted(shard uint32) error {
 	disk, files := d.store.opt.FS, d.list(shard)
-	err := removeOthers(disk, d.dir, shard, func(path string) bool {
+	err := d.store.removeOthers(d.dir, shard, func(path string) bool {
 		return slices.ContainsFunc(files, func(f *idleFile) bool { return f.path == path })
 	})
 	if err != nil {

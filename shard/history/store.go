@@ -21,6 +21,9 @@ type Options struct {
 	Dir    string   // holds history files and nothing else; created if missing
 	Shards int      // shard numbers are 0..Shards-1
 
+	// ListShard returns the names in a directory that include those of a shard. Default: all of FS.List.
+	ListShard func(dir string, shard uint32) ([]string, error)
+
 	// Cores and MemoryBytes, the node's memory limit or 0 for none, size the codecs. Default: the fewest.
 	Cores       int
 	MemoryBytes int64
@@ -104,6 +107,9 @@ type rooms struct {
 func Open(o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = walfs.OS()
+	}
+	if o.ListShard == nil {
+		o.ListShard = func(dir string, _ uint32) ([]string, error) { return o.FS.List(dir) }
 	}
 	if o.Logf == nil {
 		o.Logf = func(string, ...any) {}

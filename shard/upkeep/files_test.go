@@ -96,6 +96,50 @@ func TestErasureCoversEveryHistoryFile(t *testing.T) {
 	s.requireErased(secret)
 }
 
+func TestErasureFindsAFileThatTheNodeDidNotWrite(t *testing.T) {
+	s := newScript(t)
+	s.spread()
+	s.apply(state.EncodePurge(nil, neighbor(1)))
+	s.erase() // lists the directories
+	path := s.paths(s.disk, "history")[0]
+	f, err := s.disk.Create(path + ".copy")
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte(secret), 0)
+	require.NoError(t, err)
+	s.purge()
+	s.eraseLog()
+	s.requireErased(secret)
+}
+
+// The old run has the id of the chat.
+func TestErasureReplacesRunsOfTheIndex(t *testing.T) {
+	s := newScript(t)
+	*s.env.Parts = state.PartOptions{From: 1, RunPlaces: 2}
+	id := neighbor(0)
+	s.add(id, secret)
+	s.park()
+	s.apply(state.EncodePurge(nil, id))
+	s.work()
+	_, written := s.writeSnapshot() // to which the machine fails to switch
+	s.shard.MaybeErase(true, written.Index)
+	s.work()
+	s.eraseLog()
+	require.Zero(t, s.shard.Clean())
+	s.add(chat, kept)
+	s.snapshot()
+	s.now += eraseRetry
+	s.work()
+	s.eraseLog()
+	s.requireErased(string(id))
+	s.requireRecords()
+}
+
+func TestRecordInUseIsNotConfirmedAsGarbage(t *testing.T) {
+	s := newScript(t)
+	s.park()
+	require.ErrorIs(t, s.shard.ConfirmGarbage(s.replica.machine.ColdRefs()), errMisjudged)
+}
+
 func TestErasureWaitsForItsSnapshot(t *testing.T) {
 	s := newScript(t)
 	s.spread()
@@ -109,11 +153,14 @@ func TestErasureWaitsForItsSnapshot(t *testing.T) {
 func TestPurgeDuringAPassWaitsForTheNext(t *testing.T) {
 	s := newScript(t)
 	s.spread()
-	s.purge()
+	s.apply(state.EncodePurge(nil, chat))
 	first := s.index
+	s.work()
+	s.snapshot()
 	s.apply(state.EncodePurge(nil, neighbor(0)))
+	s.work()
 	s.eraseLog()
-	require.Contains(t, s.foldersWith(kept), "history")
+	require.Contains(t, s.foldersWith(kept), "history", "the newest snapshot needs it")
 	require.Equal(t, first, s.shard.Clean())
 	s.erase()
 	s.requireErased(kept)
