@@ -3,12 +3,25 @@ package archive
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
+
+const (
+	// A paced sweep works for sweepSlice between two rests. Its first slice is longer, so that a small
+	// archive needs no rest.
+	sweepSlice      = 100 * time.Millisecond
+	sweepFirstSlice = time.Second
+	// sweepRestMax bounds a rest, during which nobody looks at the witness.
+	sweepRestMax = 5 * time.Second
+)
+
+// errOutdated ends a sweep that has no shard left, or whose archive may have gone back.
+var errOutdated = errors.New("the sweep is outdated")
 
 // sweepPage bounds one read of messages that should be erased.
 var sweepPage = Page{Rows: 1000, Bytes: 1 << 20}
@@ -25,7 +38,12 @@ type purgeSweep struct {
 	lastName     string // of the messages that are matched
 	messagesDone bool
 	lastRow      string // in the table of contexts
-	spent        time.Duration
+
+	paced          bool // false once there is a sign that the archive has lost purges
+	outdated       bool // see errOutdated, which a store may wrap in an error of its own
+	worked, rested time.Duration
+	restAt         time.Time // when the current slice of work ends
+	sliceBegan     time.Time
 }
 
 // suspect is a finished purge whose id has rows.
@@ -37,6 +55,7 @@ type suspect struct {
 }
 
 func (s *purgeSweep) run(ctx context.Context) error {
+	s.beginSlice(sweepFirstSlice)
 	if !s.witnessed {
 		// The new witness covers the deletions of other nodes that the sweep is about to see.
 		if err := s.renewWitness(ctx); err != nil {
@@ -56,6 +75,39 @@ func (s *purgeSweep) run(ctx context.Context) error {
 	return s.sweepTable(ctx)
 }
 
+func (s *purgeSweep) beginSlice(length time.Duration) {
+	s.sliceBegan = time.Now()
+	s.restAt = s.sliceBegan.Add(length)
+}
+
+// pace rests at the end of a slice. A paced sweep can take hours, so it then looks for what a round would
+// have noticed meanwhile.
+func (s *purgeSweep) pace(ctx context.Context) error {
+	now := time.Now()
+	if !s.paced || now.Before(s.restAt) {
+		return nil
+	}
+	rest := min(sweepShare*now.Sub(s.sliceBegan), sweepRestMax)
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(rest):
+	}
+	s.rested += rest
+	s.beginSlice(sweepSlice)
+	wentBack := s.mayHaveGoneBack(ctx, time.Now())
+	if wentBack {
+		s.wentBack.Store(true) // for the next round
+	}
+	s.noteLeaders(time.Now())
+	maps.DeleteFunc(s.shards, func(group uint32, _ bool) bool { return !s.audited[group].leads })
+	s.outdated = wentBack || len(s.shards) == 0
+	if s.outdated {
+		return errOutdated
+	}
+	return nil
+}
+
 // sweepMessages matches the contexts of which the archive has messages.
 func (s *purgeSweep) sweepMessages(ctx context.Context) error {
 	err := s.cfg.Store.List(ctx, s.lastName, func(c *Listed) error {
@@ -67,7 +119,7 @@ func (s *purgeSweep) sweepMessages(ctx context.Context) error {
 			return err
 		}
 		s.lastName = c.Name
-		return nil
+		return s.pace(ctx)
 	})
 	if err != nil {
 		return err
@@ -88,7 +140,7 @@ func (s *purgeSweep) sweepTable(ctx context.Context) error {
 			return err
 		}
 		s.lastRow = row.ID
-		return nil
+		return s.pace(ctx)
 	})
 	if err != nil {
 		return err
@@ -179,6 +231,7 @@ func (s *purgeSweep) checkErased(ctx context.Context, name string, seqs []ring.R
 
 // add puts a purge in the batch.
 func (s *purgeSweep) add(ctx context.Context, purge state.PurgedID, isSafe func(live *state.View) bool) error {
+	s.paced = false
 	s.suspects = append(s.suspects, suspect{purge, isSafe})
 	if len(s.suspects) < PurgeBatch {
 		return nil

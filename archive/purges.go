@@ -107,6 +107,8 @@ type PurgesConfig struct {
 	Logf  func(event string, keyvals ...any)
 	// OnPurged runs after a batch has left the store, and before its receipts say so. It may be nil.
 	OnPurged func(ctx context.Context)
+	// StandsIn is PurgeAudit.StandsIn. It may be nil.
+	StandsIn func(group uint32) bool
 }
 
 // purgeEvery is the pause between two looks for purged contexts.
@@ -123,6 +125,10 @@ type Purges struct {
 	journaled [state.Shards]uint64
 	// next is the shard at which the next round begins, so that full rounds starve no shard.
 	next uint32
+	// expiredAt is when a round began that took all expiries, and succeeded.
+	expiredAt time.Time
+	// followedAt is when a round last found that another node leads the shard.
+	followedAt [state.Shards]time.Time
 
 	mu       sync.Mutex
 	left     int // contexts
@@ -164,9 +170,12 @@ func (p *Purges) Round(ctx context.Context) (err error) {
 	}
 	for g := range uint32(state.Shards) {
 		left += p.cfg.Node.LeftInArchive(g)
+		if !p.cfg.Node.Leads(g) {
+			p.followedAt[g] = time.Now()
+		}
 	}
 	if err == nil {
-		err = p.carryOut(ctx, p.gather())
+		err = p.carryOutDue(ctx)
 	}
 	if ctx.Err() != nil {
 		return err
@@ -191,14 +200,47 @@ type shardPurges struct {
 	shard.ArchivePurge
 }
 
-// gather returns the next batch. It takes whole shards, each of which has at most
-// state.ErasuresMax purges.
-func (p *Purges) gather() (batch []shardPurges) {
+// carryOutDue carries out the explicit purges, and then the expiries if their batch is due. A batch takes
+// several commits however small it is, so expiries do not get one in each round.
+func (p *Purges) carryOutDue(ctx context.Context) error {
+	began := time.Now()
+	explicit, expiries, full := p.gather(began)
+	err := p.carryOut(ctx, explicit)
+	if len(expiries) == 0 || err != nil && !causedByData(err) {
+		return err
+	}
+	expiryErr := p.carryOut(ctx, expiries)
+	// After a failure they stay due. A round that skipped them would pass for a success.
+	if expiryErr == nil && !full {
+		p.expiredAt = began
+	}
+	return cmp.Or(err, expiryErr)
+}
+
+// causedByData reports whether err concerns only some contexts, so that other purges may succeed.
+func causedByData(err error) bool { return errors.Is(err, ErrDamaged) || errors.Is(err, ErrRefused) }
+
+// leavesSettling reports whether a shard's expiries are only deleted for now, and not reported. A node that
+// stands in leaves the report to the one that gets the shard back, which then needs no sweep for them.
+func (p *Purges) leavesSettling(group uint32, now time.Time) bool {
+	return p.cfg.StandsIn != nil && p.cfg.StandsIn(group) && now.Sub(p.followedAt[group]) < standInTime
+}
+
+// gather returns the next batch, split into the shards with an explicit purge and those with only expiries.
+// It takes whole shards, each of which has at most state.ErasuresMax purges. full says that more may be due.
+func (p *Purges) gather(now time.Time) (explicit, expiries []shardPurges, full bool) {
 	size := 0
 	for range state.Shards {
 		group := p.next
 		p.next = (group + 1) % state.Shards
 		job := p.cfg.Node.PurgesInArchive(group, p.tried[group])
+		onlyExpiries := job.BatchEvery > 0
+		if onlyExpiries && now.Sub(p.expiredAt) < job.BatchEvery {
+			continue
+		}
+		if onlyExpiries && p.leavesSettling(group, now) {
+			job.Settled = 0
+		}
 		due := shardPurges{group: group}
 		due.Settled = job.Settled
 		for _, x := range job.Purged {
@@ -210,13 +252,17 @@ func (p *Purges) gather() (batch []shardPurges) {
 			p.cfg.Node.PurgedInArchive(group, job.Settled)
 			continue
 		}
-		batch = append(batch, due)
+		if onlyExpiries {
+			expiries = append(expiries, due)
+		} else {
+			explicit = append(explicit, due)
+		}
 		size += len(due.Purged)
 		if size >= PurgeBatch {
-			break
+			return explicit, expiries, true
 		}
 	}
-	return batch
+	return explicit, expiries, false
 }
 
 // carryOut journals and deletes a batch, and reports its shards as clean.
@@ -232,8 +278,7 @@ func (p *Purges) carryOut(ctx context.Context, batch []shardPurges) error {
 		purges = appendPurges(purges, due.Purged)
 	}
 	err := p.cfg.Store.PurgeAll(ctx, purges...)
-	causedByData := errors.Is(err, ErrDamaged) || errors.Is(err, ErrRefused)
-	if causedByData && len(batch) > 1 {
+	if causedByData(err) && len(batch) > 1 {
 		// One corrupt object must not hold up the purges of the shards that have no rows in it.
 		half := len(batch) / 2
 		return cmp.Or(p.carryOut(ctx, batch[:half]), p.carryOut(ctx, batch[half:]))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -70,7 +71,13 @@ type ArchivePurge struct {
 	Purged []state.PurgedID // in the order of Index
 	// Settled: up to this index no replica sends rows of purged contexts any more.
 	Settled uint64
+	// BatchEvery is not 0 if all of Purged are expiries, which are deleted in batches this far apart.
+	BatchEvery time.Duration
 }
+
+// archiveBatchMax bounds ArchivePurge.BatchEvery. Operators raise Options.EraseDeadline to save writes on the
+// nodes, which must not keep text in the archive for hours.
+const archiveBatchMax = 5 * time.Second
 
 // PurgesInArchive returns what the archive may still have of purged contexts, if this node leads
 // the shard. tried is the newest purge that was deleted before it was settled: there is nothing to
@@ -95,6 +102,10 @@ func (n *Node) PurgesInArchive(group uint32, tried uint64) (p ArchivePurge) {
 	clean := n.archived.clean[group].Load()
 	if m.NewestPurge() > tried || p.Settled > clean {
 		p.Purged = slices.DeleteFunc(m.PurgedInArchive(), func(x state.PurgedID) bool { return x.Index <= clean })
+	}
+	if len(p.Purged) > 0 && p.Purged[0].Index > m.UrgentPurge() {
+		// The eraser plans with three quarters of the deadline, and the last deletion follows it.
+		p.BatchEvery = min(n.opt.EraseDeadline/4, archiveBatchMax)
 	}
 	return p
 }

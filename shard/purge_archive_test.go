@@ -2,8 +2,11 @@ package shard
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // What began after a purge does not keep it from being settled, however long it takes.
@@ -17,4 +20,18 @@ func TestSendingsBeforeAPurgeAreWaitedFor(t *testing.T) {
 	before()
 	require.True(t, n.archived.sent(purge))
 	after()
+}
+
+func TestOnlyExpiriesWaitForABatchOfTheArchive(t *testing.T) {
+	for deadline, want := range map[time.Duration]time.Duration{0: 0, 8 * time.Second: 2 * time.Second, time.Hour: archiveBatchMax} {
+		r := newEraserRigOn(t, func(o *Options) { o.EraseDeadline = deadline })
+		r.do(encodeTTL("gone", 1))
+		r.pass(1100)
+		r.do(state.PurgeInArchive(state.EncodePurgeExpired(nil, []byte("gone"))))
+		require.Equal(t, want, r.n.PurgesInArchive(r.g.id, 0).BatchEvery)
+		r.do(state.PurgeInArchive(state.EncodePurge(nil, []byte(r.stays))))
+		due := r.n.PurgesInArchive(r.g.id, 0)
+		require.Len(t, due.Purged, 2)
+		require.Zero(t, due.BatchEvery)
+	}
 }

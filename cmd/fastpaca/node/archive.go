@@ -193,7 +193,9 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 		Interval: a.guarded.MarkEvery / 2, OnRepeat: forgetCatalog, Logf: logf,
 	})
 	beside(func() { audit.Run(ctx) })
-	purges := archive.NewPurges(archive.PurgesConfig{Store: store, Notes: a.guarded.Store, Node: shards, OnPurged: audit.Purged, Logf: logf})
+	purges := archive.NewPurges(archive.PurgesConfig{
+		Store: store, Notes: a.guarded.Store, Node: shards, OnPurged: audit.Purged, StandsIn: audit.StandsIn, Logf: logf,
+	})
 	a.purges.Store(purges)
 	beside(func() { purges.Run(ctx) })
 	onLoss := func() {
