@@ -116,6 +116,10 @@ func TestPurgeLeavesNoFileWithTheText(t *testing.T) {
 	converse(t, n, "stays", "stays text")
 	require.Eventually(t, func() bool { // in "snap" if the last snapshot found it active
 		files := filesWith(t, mem, "gone text")
+		if !inDir(files, "history") {
+			// On a busy machine it can be parked before its spill, and only a context in memory spills.
+			n.Read([]byte("gone"), new(state.View))
+		}
 		return inDir(files, "wal") && inDir(files, "history") && (inDir(files, "idle") || inDir(files, "snap"))
 	}, 40*time.Second, 5*time.Millisecond)
 	require.Equal(t, state.CodeOK, doCmd(n, "gone", state.EncodePurge(nil, []byte("gone"))))
