@@ -96,3 +96,17 @@ func TestWindowGuidePromises(t *testing.T) {
 	put("raised", `{"token_budget":100000,"policy":"budget"}`)
 	require.Equal(t, 301, kept("raised"))
 }
+
+// TestWindowGuide runs that guide, and reads its window again after a kill.
+func TestWindowGuide(t *testing.T) {
+	const server = "bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft"
+	p := openPage(t, "docs/window.md")
+	p.start(server)
+	p.run(nil)
+	require.Equal(t, 1, p.outputs)
+
+	p.kill[server]()
+	p.start(server)
+	p.run(func(b pageBlock) bool { return b.kind == "json" || strings.Contains(b.text, "/chat-1/context?") })
+	require.Equal(t, 2, p.outputs, "the window was not read again")
+}

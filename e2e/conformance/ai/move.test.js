@@ -8,7 +8,7 @@ import { Page, backEnd, client, gate, stored, until, words } from './rig.js';
 process.env.FASTPACA_ADDR = process.env.FASTPACA_URL;
 const manual = await readFile(`${process.env.DOCS}/import-export.md`, 'utf8');
 const recipe = manual.slice(manual.indexOf('## Move a running product'));
-await writeFile(new URL('move.mjs', import.meta.url), /```js\n(.*?)```/s.exec(recipe)[1]);
+await writeFile(new URL('move.mjs', import.meta.url), await readFile(`${process.env.DOCS}/../examples/move.js`));
 const { moveChat, deleteChat } = await import('./move.mjs');
 const lock = /`(SELECT moved .*?)`/.exec(recipe)[1];
 
