@@ -20,8 +20,10 @@ const (
 	// three. Only a call's first rejection counts: one that never fits must not slow down the rest.
 	crowdedMin   = 2
 	crowdedShare = 0.4
-	// stillCrowdedShare suffices for throttleTime after that, because lower limits reduce the rejections.
+	// stillCrowdedShare suffices for crowdedTime after that, because lower limits reduce the rejections.
+	// The limit then rises again, which costs a store that is still crowded some of its throughput.
 	stillCrowdedShare = 0.15
+	crowdedTime       = 30 * time.Second
 	// recentCalls is the span of the moving average that measures the share.
 	recentCalls = 32
 	// A rejected body of largeBody bytes does not count, or else a few slow uploads would hold all places.
@@ -151,7 +153,7 @@ func (t *throttle) cutLimit(past attempts) {
 func (t *throttle) countRejection() bool {
 	t.rejectedShare += (1 - t.rejectedShare) / recentCalls
 	if t.rejectedShare >= crowdedShare {
-		t.crowdedUntil = time.Now().Add(throttleTime)
+		t.crowdedUntil = time.Now().Add(crowdedTime)
 	}
 	return t.rejectedShare >= stillCrowdedShare && time.Now().Before(t.crowdedUntil)
 }
@@ -160,6 +162,7 @@ func (t *throttle) recoverLimit() {
 	if !time.Now().Before(t.calmAt) {
 		t.limit = max(t.limit, throttleMin)
 		t.rejectedShare = 0
+		t.crowdedUntil = time.Time{}
 	}
 }
 

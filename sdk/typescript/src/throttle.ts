@@ -15,8 +15,12 @@ const MAX_LIMIT = 32;
  */
 const CROWDED_LIMIT = 2;
 const CROWDED_SHARE = 0.4;
-/** Suffices for LASTS_MS after that, because lower limits reduce the rejections. */
+/**
+ * Suffices for CROWDED_MS after that, because lower limits reduce the rejections. The limit then
+ * rises again, which costs a store that is still crowded some of its throughput.
+ */
 const STILL_CROWDED_SHARE = 0.15;
+const CROWDED_MS = 30_000;
 /** The span of the moving average that measures the share. */
 const RECENT_CALLS = 32;
 /** A rejected body of this length does not count, or else a few slow uploads would hold all places. */
@@ -127,7 +131,7 @@ export class Throttle {
   /** Reports whether the store is crowded. */
   private countRejection(): boolean {
     this.rejectedShare += (1 - this.rejectedShare) / RECENT_CALLS;
-    if (this.rejectedShare >= CROWDED_SHARE) this.crowdedUntil = Date.now() + LASTS_MS;
+    if (this.rejectedShare >= CROWDED_SHARE) this.crowdedUntil = Date.now() + CROWDED_MS;
     return this.rejectedShare >= STILL_CROWDED_SHARE && Date.now() < this.crowdedUntil;
   }
 
@@ -135,6 +139,7 @@ export class Throttle {
     if (Date.now() < this.calmAt) return;
     this.limit = Math.max(this.limit, MIN_LIMIT);
     this.rejectedShare = 0;
+    this.crowdedUntil = 0;
   }
 
   /** The limit has to recover even if no request ends. Without held calls, no timer keeps the process alive. */

@@ -22,8 +22,9 @@ CUT, MIN_LIMIT, MAX_LIMIT = 0.75, 16, 32
 #: store rejects CROWDED_SHARE of the recent calls. That is more than the share of one leader in
 #: three. Only a call's first rejection counts: one that never fits must not slow down the rest.
 CROWDED_LIMIT, CROWDED_SHARE = 2, 0.4
-#: Suffices for LASTS after that, because lower limits reduce the rejections.
-STILL_CROWDED_SHARE = 0.15
+#: Suffices for CROWDED_TIME after that, because lower limits reduce the rejections. The limit then
+#: rises again, which costs a store that is still crowded some of its throughput.
+STILL_CROWDED_SHARE, CROWDED_TIME = 0.15, 30.0
 #: The span of the moving average that measures the share.
 RECENT_CALLS = 32
 #: A rejected body of this size does not count, or else a few slow uploads would hold all places.
@@ -115,6 +116,7 @@ class Throttle:
         if monotonic() >= self._calm_at:
             self._limit = max(self._limit, MIN_LIMIT)
             self._rejected_share = 0.0
+            self._crowded_until = 0.0
 
     def note_success(self, past: Attempts = _NO_ATTEMPTS) -> None:
         with self._lock:
@@ -139,7 +141,7 @@ class Throttle:
         """Reports whether the store is crowded."""
         self._rejected_share += (1 - self._rejected_share) / RECENT_CALLS
         if self._rejected_share >= CROWDED_SHARE:
-            self._crowded_until = monotonic() + LASTS
+            self._crowded_until = monotonic() + CROWDED_TIME
         return self._rejected_share >= STILL_CROWDED_SHARE and monotonic() < self._crowded_until
 
 
