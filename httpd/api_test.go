@@ -80,7 +80,7 @@ func TestAppendAndRead(t *testing.T) {
 	require.Contains(t, window, `"used_tokens":80`)
 	require.Equal(t, window, g.ok(200, "GET", path+"/context?budget_tokens=&if_version=", ""))
 	require.Equal(t, window, g.ok(200, "GET", path+"/context?if_version=2", ""))
-	require.Equal(t, []int{3}, seqs(t, g.ok(200, "GET", path+"/context?budget_tokens=5", "")))
+	require.Equal(t, []int{1, 3}, seqs(t, g.ok(200, "GET", path+"/context?budget_tokens=5", "")), "message 2 exceeds the budget")
 	a = g.refused(409, "conflict", "GET", path+"/context?if_version=1", "")
 	require.Contains(t, a.body, `"version":2`)
 

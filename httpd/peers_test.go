@@ -53,7 +53,8 @@ func TestLeaderEndsItsScanAtTheDeadline(t *testing.T) {
 	// A scan begins with the newest message, and looks at the time after 16 KiB, or 128 KiB of digests.
 	filler := strings.Repeat("Nice weather. ", 4000)
 	for _, text := range []string{"My parrot is Ferdinand.", filler, filler, filler, "Who is my parrot?"} {
-		late.ok(201, "POST", "/v1/contexts/c/messages?create=true", `{"message":{"role":"user","content":"`+text+`"}}`)
+		// With these counts, a window has only the last message.
+		late.ok(201, "POST", "/v1/contexts/c/messages?create=true", `{"message":{"role":"user","token_count":150,"content":"`+text+`"}}`)
 	}
 
 	const search = "/v1/search?q=parrot&context=c"

@@ -23,7 +23,7 @@ func TestAppendStoresTheRecordOfItsWindow(t *testing.T) {
 		const messages = "/v1/contexts/c/messages"
 		g = g.with("key")
 		g.ok(201, "POST", messages+"?create=true", `{"context":{"token_budget":400,"policy":"budget"},"messages":[`+
-			msg("q1", "user", "My dog is called Biscuit.")+`,`+msg("a1", "assistant", strings.Repeat("word ", 500))+`]}`)
+			msg("q1", "user", "My dog is called Biscuit.")+`,{"id":"a1","role":"assistant","content":"Noted.","token_count":339}]}`)
 		turn := g.ok(201, "POST", messages+"?window=true&record=true&format=openai&recall_tokens=60",
 			`{"message":`+msg("q2", "user", "What is my dog called?")+`}`)
 		given := jsonscan.ParseFields([]byte(turn)).Object("window").Object("record")
