@@ -77,9 +77,16 @@ func (t *start) mayHaveChanges(log *storedLog, match *Result) bool {
 	if log.hasHidden() && slices.ContainsFunc(t.inputPrints()[:match.First], log.wasHidden) {
 		return true
 	}
-	sent := sentEntries(t.inputPrints()[:match.First])
+	if match.Cut > 0 {
+		return false
+	}
 	stored := storedEntries(log)
-	return match.Cut == 0 && sent.get(0).hash != stored.get(0).hash
+	for _, print := range slices.Backward(t.inputPrints()[:match.First]) {
+		if !print.IsBlank() {
+			return print.hash != stored.get(0).hash
+		}
+	}
+	return false
 }
 
 // read returns the live message at a place. It is valid until the next call.

@@ -1,6 +1,10 @@
 package turn
 
-import "github.com/fastpaca/context-store/store/turn/record"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/store/turn/record"
+)
 
 // The user's conversation may go on in a linked context, as after a compaction, or after a title that came
 // first. A sub-agent goes on too. The parent and the linked context each know half of the difference.
@@ -31,7 +35,8 @@ func (t *start) describeThread() {
 	// The copies of the parent's replies have no record.
 	t.eachRecord(end, func(place uint64, _ *record.Record) bool {
 		reply := log.Shown(place)
-		if !reply.IsBlank() && t.isSent(reply.hash) {
+		isCopy := func(p Print) bool { return p.hash == reply.hash }
+		if !reply.IsBlank() && slices.ContainsFunc(t.inputPrints(), isCopy) {
 			resent++
 		}
 		t.out.Resumed = resent >= 2
