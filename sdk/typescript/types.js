@@ -7,6 +7,9 @@ const description = JSON.parse(await readFile(process.env.OPENAPI ?? '../../http
 const { schemas } = description.components;
 // An id is null only if it was sent so. Released programs compile with event.message.id as a string.
 schemas.Message.properties.id.type = 'string';
+// Released programs compile with any field of a chunk, since its type was never.
+const draftEvent = schemas.Event.oneOf.find(event => event.properties?.chunks);
+delete draftEvent.properties.chunks.items.additionalProperties;
 // Types of paths repeat those of the bodies; the client's methods have their own.
 const types = await openapiTS({
   openapi: description.openapi,

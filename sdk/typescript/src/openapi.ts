@@ -477,7 +477,9 @@ export interface components {
             /** @description The system prompt, for providers that take it separately. Absent if there is none. */
             system?: unknown;
             /** @description Messages in the provider's format. */
-            messages: Record<string, never>[];
+            messages: {
+                [key: string]: unknown;
+            }[];
             omitted: components["schemas"]["Omitted"];
             seqs: components["schemas"]["Seqs"];
             blocks?: components["schemas"]["Blocks"];
@@ -598,11 +600,10 @@ export interface components {
             /** @description Atomic: one version, all or none. */
             messages: components["schemas"]["NewMessage"][];
             /**
-             * @description What to do if the id exists with different content.
-             * @default replace
+             * @description What to do if the id exists with different content. Default: replace.
              * @enum {unknown}
              */
-            on_same_id: "replace" | "skip";
+            on_same_id?: "replace" | "skip";
             /**
              * Format: int64
              * @description Precondition: return 409 unless the context is at this version.
@@ -783,7 +784,9 @@ export interface components {
             /** @description The system prompt, for providers that take it separately: anthropic, bedrock and gemini. Absent if there is none. */
             system?: unknown;
             /** @description Messages in the provider's format. */
-            messages: Record<string, never>[];
+            messages: {
+                [key: string]: unknown;
+            }[];
             omitted?: components["schemas"]["Omitted"];
             seqs?: components["schemas"]["Seqs"];
             /**
@@ -883,7 +886,9 @@ export interface components {
              */
             version: number;
             /** @description Messages to summarize, including the previous summary: as they were stored, or in the provider's format. */
-            messages: (components["schemas"]["Message"] | Record<string, never>)[];
+            messages: (components["schemas"]["Message"] | {
+                [key: string]: unknown;
+            })[];
             /** @description With format: text of the system messages, where the provider has it apart. Absent if there is none. */
             system?: unknown;
             /**
@@ -1041,20 +1046,12 @@ export interface components {
             metadata?: {
                 [key: string]: string | number | boolean;
             };
-            /**
-             * @description view and send are for browsers and apps; the others are for trusted code.
-             * @default [
-             *       "read"
-             *     ]
-             */
-            scopes: ("view" | "send" | "read" | "append" | "draft" | "generate")[];
+            /** @description view and send are for browsers and apps; the others are for trusted code. Default: read. */
+            scopes?: ("view" | "send" | "read" | "append" | "draft" | "generate")[];
             /** @description The user, for limits and the audit log. Default: derived from contexts or metadata. */
             subject?: string;
-            /**
-             * @description Seconds.
-             * @default 900
-             */
-            expires_in: number;
+            /** @description Seconds. Default: 900. */
+            expires_in?: number;
         };
         Token: {
             /** @description A JWT. */
@@ -1440,18 +1437,16 @@ export interface components {
         DraftPiece: {
             /**
              * Format: int64
-             * @description Where the piece begins: 0, or the offset of the previous response.
-             * @default 0
+             * @description Where the piece begins: 0, which is the default, or the offset of the previous response.
              */
-            offset: number;
+            offset?: number;
             text?: string;
             /** @description Chunks of the AI SDK's UI message stream. */
-            chunks?: Record<string, never>[];
-            /**
-             * @description The draft is aborted after this long without a request.
-             * @default 30000
-             */
-            ttl_ms: number;
+            chunks?: {
+                [key: string]: unknown;
+            }[];
+            /** @description The draft is aborted after this long without a request. Default: 30000. */
+            ttl_ms?: number;
         };
         /** @description An event of a stream. Events of a version come in this order: an edit, if older messages were replaced or removed; its messages by seq; a compaction if it was one or the policy cut the window, a context event. */
         Event: {
