@@ -134,7 +134,8 @@ func TestRecipes(t *testing.T) {
 	more, err := os.ReadFile("../../docs/gateway-recipes.md")
 	require.NoError(t, err)
 	forSDKs, _, _ := strings.Cut(string(more), "\n## AI SDK")
-	recipes := regexp.MustCompile("(?s)```(python|js)\n(.*?)```").FindAllStringSubmatch(string(page)+forSDKs, -1)
+	opening, _, _ := strings.Cut(string(page), "\n## ") // TestGuide runs the rest
+	recipes := regexp.MustCompile("(?s)```(python|js)\n(.*?)```").FindAllStringSubmatch(opening+forSDKs, -1)
 	require.Len(t, recipes, 4)
 	for i, recipe := range recipes {
 		require.LessOrEqual(t, strings.Count(recipe[2], "\n"), 10)

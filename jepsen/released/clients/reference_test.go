@@ -22,6 +22,9 @@ var update = flag.Bool("update", false, "write "+referencePage)
 
 const referencePage = "docs/client-reference.md"
 
+// generatedEnd separates the tables of methods from the written sections after them.
+const generatedEnd = "\n<!-- The sections above are generated. -->\n"
+
 const referenceHead = `# Client reference
 
 The methods of the three [clients](clients.md), with signatures generated from their source. The [API reference](api.md) explains the
@@ -56,6 +59,12 @@ func TestReference(t *testing.T) {
 		}
 		page += table(t, section, calls)
 	}
+
+	current, err := os.ReadFile(source(t, referencePage))
+	require.NoError(t, err)
+	_, prose, found := strings.Cut(string(current), generatedEnd)
+	require.True(t, found, "%s lacks the line %q", referencePage, generatedEnd)
+	page += generatedEnd + prose
 
 	if *update {
 		require.NoError(t, os.WriteFile(source(t, referencePage), []byte(page), 0o644))
