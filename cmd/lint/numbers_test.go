@@ -37,7 +37,7 @@ func TestNumbersOfDocs(t *testing.T) {
 	known := evaluateConstants(t)
 	maps.Copy(known, readDefaults(t))
 	unnamed := readLimitNames(t)
-	for page, least := range map[string]int{"docs/limits.md": 40, "docs/deletion.md": 3, "docs/developing.md": 7} {
+	for page, least := range map[string]int{"docs/limits.md": 40, "docs/deletion-reference.md": 3, "docs/developing.md": 7} {
 		text, err := os.ReadFile("../../" + page)
 		if err != nil {
 			t.Fatal(err)
