@@ -32,6 +32,9 @@ type entry struct {
 	joined bool
 }
 
+// index returns the index of a sent entry in the request.
+func (e entry) index() int { return int(e.at) - 1 }
+
 // entries is a list of messages that is read on demand, newest first. It ends with an entry for the
 // start of the list, whose hash is 0.
 type entries struct {

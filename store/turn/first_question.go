@@ -24,8 +24,8 @@ type sharedStart struct {
 	next  uint64 // the place of the next live message that is not blank, or 0
 	// omits says that it has a greeting or tool steps that the client does not send.
 	omits bool
-	// copies are the indexes of its sent messages that stand for purged ones.
-	copies []int
+	// copies counts its sent messages that stand for purged ones.
+	copies int
 }
 
 // matchFirstQuestion fills the result if the request edits or regenerates the first question, or
@@ -51,7 +51,6 @@ func (m *matcher) matchFirstQuestion() bool {
 
 	newest := m.sent.list[m.prefill]
 	if int(newest.at) > shared.first {
-		m.Revives = m.rememberedAnywhere()[newest.hash]
 		// The stored reply has lost its question, which this one may repeat.
 		lacksQuestion := shared.next > 0 && m.log.Shown(shared.next).reply
 		m.Suspect = lacksQuestion && m.purgedBetween(shared.kept, shared.next)[0]
@@ -136,9 +135,6 @@ func (m *matcher) replaceAfter(shared sharedStart) {
 	m.First = shared.first
 	m.Cut = shared.kept + 1
 	m.Omits = shared.omits
-	m.Purged = append(m.Purged, shared.copies...)
-	m.dropRemembered(m.prefill+1, m.sent.count(), m.rememberedAnywhere())
-	m.Purged = slices.Compact(slices.Sorted(slices.Values(m.Purged)))
 }
 
 // findSharedStart compares both lists from their first messages on. It reads the log itself, since
@@ -159,7 +155,7 @@ func (m *matcher) findSharedStart() (shared sharedStart) {
 		// A reply after a purged or deleted question is no greeting.
 		isGreeting := i >= question && !stored.asks() && !mayHaveInput(purged) && !mayHaveInput(m.hiddenBetween(shared.kept, shared.next))
 		// A greeting or preamble may have been purged. The newest input is for the caller to judge.
-		mayBeCopy := purged[sent.hash] || purged[0] && len(shared.copies) < m.countForgotten()
+		mayBeCopy := purged[sent.hash] || purged[0] && shared.copies < m.countForgotten()
 		switch {
 		case sent.hash == stored.hash:
 			shared.first = int(sent.at)
@@ -167,7 +163,7 @@ func (m *matcher) findSharedStart() (shared sharedStart) {
 			i--
 		case mayBeCopy && i > m.prefill:
 			shared.first = int(sent.at)
-			shared.copies = append(shared.copies, shared.first-1)
+			shared.copies++
 			i--
 		case isGreeting && (stored.step || i == question):
 			shared.omits = true

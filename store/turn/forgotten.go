@@ -24,25 +24,60 @@ func (m *matcher) countForgotten() (n int) {
 	return n
 }
 
-// dropUnplaced adds the unplaced messages to Purged, or else the replies among them, if there are
-// enough forgotten messages that they can all be copies. inherited are those of a parent.
-func (m *matcher) dropUnplaced(inherited int) {
-	unplaced := slices.DeleteFunc(m.unplaced, func(e entry) bool {
-		mayBeSummary := e == m.sent.get(m.sent.count()-1) && !e.reply
-		return mayBeSummary || m.rememberedAnywhere()[e.hash]
-	})
-	if len(unplaced) == 0 {
+// judgeStrays drops the strays, or else the replies among them, if there are enough forgotten messages
+// that they can all be copies.
+func (s *sweep) judgeStrays() {
+	if !s.Seeks { // those of the parent do not tie the request to this context
+		s.unplaced += s.Forgotten
+	}
+	if len(s.strays) > s.unplaced {
+		s.strays = slices.DeleteFunc(s.strays, func(e entry) bool { return !e.reply })
+	}
+	if len(s.strays) > s.unplaced {
 		return
 	}
-	forgotten := m.countForgotten() - m.placedForgotten + inherited
-	if len(unplaced) > forgotten {
-		unplaced = slices.DeleteFunc(unplaced, func(e entry) bool { return !e.reply })
+	for _, e := range s.strays {
+		s.drop(e, 0)
 	}
-	if len(unplaced) > forgotten {
-		return
+}
+
+// blankKind tells blank messages apart: system messages by their text, and the others only by
+// whether the model has written them.
+type blankKind struct {
+	prompt uint64
+	empty  bool
+}
+
+func blankKindOf(blank Print) blankKind { return blankKind{blank.arguments, blank.empty} }
+
+// judgeBlanks drops the blank messages of a span, such as reasoning and system messages, if the request
+// has more of their kind than the live view. A purged one leaves no hash, so it looks forgotten.
+func (s *sweep) judgeBlanks(g span) {
+	last := s.log.Last()
+	from, place := 0, last-min(last, MaxCompared)+1
+	if g.older.sent >= 0 {
+		from, place = s.resent[g.older.sent].index()+1, s.slots[g.older.slot].place+1
 	}
-	for _, e := range unplaced {
-		m.Purged = append(m.Purged, int(e.at)-1)
+	end, placeEnd := from, last+1
+	if g.newer.slot < len(s.slots) {
+		end, placeEnd = s.resent[g.newer.sent].index(), s.slots[g.newer.slot].place
+	} else if g.newer.sent > 0 { // what follows the history is new
+		end = s.resent[g.newer.sent-1].index() + 1
 	}
-	slices.Sort(m.Purged)
+	surplus := map[blankKind]int{}
+	for ; place < placeEnd; place++ {
+		if s.log.Down(place) == place && s.log.Shown(place).IsBlank() {
+			surplus[blankKindOf(s.log.Shown(place))]--
+		}
+	}
+	for _, print := range s.request[from:end] {
+		if print.IsBlank() {
+			surplus[blankKindOf(print)]++
+		}
+	}
+	for i, print := range s.request[from:end] {
+		if print.IsBlank() && surplus[blankKindOf(print)] > 0 {
+			s.copies[from+i] = 0
+		}
+	}
 }

@@ -89,7 +89,7 @@ func (m *matcher) mayRepeatForgotten() bool {
 // repeatsPurgedVisit reports whether the question of what seems a new visit was purged after the same
 // greeting. The user then regenerates its reply.
 func (m *matcher) repeatsPurgedVisit() bool {
-	precedesCopy := func(j int) bool { return m.remembered(m.placesAfter(j))[m.sent.list[0].hash] }
+	precedesCopy := func(j int) bool { return m.remembered(m.placesAfter(j))[m.sent.list[m.newest].hash] }
 	return m.NewVisit && slices.ContainsFunc(m.stored.with(m.sent.list[m.quoted].hash), precedesCopy)
 }
 

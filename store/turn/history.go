@@ -8,7 +8,7 @@ import "slices"
 // nextQuestion stands for the question of that turn. No message has its hash, except by chance.
 var nextQuestion = Print{hash: 2}
 
-// MatchHistory is Match for a request with Request.AllHistory. Only First, Purged and Joined apply.
+// MatchHistory is Match for a request with Request.AllHistory. Only First and Purged apply.
 func MatchHistory(sent []Print, log Log, o Options) Result {
 	o.allHistory = true
 	result := Match(append(slices.Clip(sent), nextQuestion), log, o)
@@ -27,7 +27,6 @@ func (t *start) locateHistory() error {
 		t.findMerged(log)
 		options := Options{Record: t.Mode == Record || seeks, Seeks: seeks, Linked: seeks, Shortened: t.Shortened}
 		result := MatchHistory(t.inputPrints(), log, options)
-		t.dropJoined(log, &result)
 		out.First, out.Purged = result.First, result.Purged
 		if log.err != nil {
 			return log.err

@@ -164,7 +164,6 @@ func (t *start) match() (Result, error) {
 	if !result.Differs && !t.isClientsThread() {
 		result.Differs = !t.hasRetold(log, result.Retold)
 	}
-	t.dropJoined(log, &result)
 	for _, version := range result.Versions {
 		t.leader.memory.Put(log.resentKey(version.Place), version.Print)
 	}

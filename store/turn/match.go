@@ -89,8 +89,6 @@ type Result struct {
 	Omits bool
 	// Retold are the replies that it has sent in the place of tool steps.
 	Retold []Retold
-	// Joined are the replies that may hold a purged text beside others; see joined.go.
-	Joined []Retold
 	// Versions are for Log.Resent.
 	Versions []Version
 }
@@ -105,17 +103,16 @@ type matcher struct {
 	request      []Print // with the blank messages, which sent lacks
 	sent, stored entries
 	prefill      int             // counts the replies that end the request, which the model has not written
+	newest       int             // the newest sent input, which precedes a prefill or a closing block
 	quoted       int             // the newest sent reply that has input after it
 	closing      int             // counts the sent entries of a closing block; see passClosingBlock
 	work         int             // see maxWork
 	compacted    bool            // see keptQuestions
+	aligned      *alignment      // see align
 	purgedHashes map[uint64]bool // see rememberedAnywhere
 
 	opening  map[uint64]uint64 // see storedOpening
 	declined map[uint64]bool   // see isDeclinedCopy
-
-	unplaced        []entry // messages of the resent history that stand for no stored one
-	placedForgotten int     // forgotten purged messages that have a copy in their place
 }
 
 // Match compares the messages of a request with the stored history.
@@ -123,18 +120,30 @@ func Match(sent []Print, log Log, o Options) Result {
 	m := &matcher{Options: o, log: log, request: sent, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
 	m.recognize()
-
-	if m.FullHistory && m.matchFirstQuestion() {
-		return m.Result
+	at, found := m.place()
+	m.redact()
+	if found && (m.Quotes || m.Record || m.compacted || m.allHistory) {
+		m.review(at)
 	}
-	at, found := m.findPoint()
+	if found && m.First > 0 && m.Cut == 0 {
+		m.passEmptyReplies(at)
+	}
+	return m.Result
+}
+
+// place decides which messages are new, and which stored ones they replace. It returns the point at
+// which the request leaves the stored history, if there is one.
+func (m *matcher) place() (at point, found bool) {
+	if m.FullHistory && m.matchFirstQuestion() {
+		return point{}, false
+	}
+	at, found = m.findPoint()
 	if !found {
 		hasOwnExchange := m.FullHistory && m.quoted < m.endOfOpening()
-		if hasOwnExchange && m.replaceBranch() {
-			return m.Result
+		if !hasOwnExchange || !m.replaceBranch() {
+			m.describeForeign()
 		}
-		m.describeForeign()
-		return m.Result
+		return point{}, false
 	}
 	m.First = int(m.sent.get(at.i).at)
 	m.Unseen = m.Quotes && at.i > m.quoted
@@ -144,13 +153,7 @@ func Match(sent []Print, log Log, o Options) Result {
 		// seem to have a copy in its position.
 		m.Tentative = at.i <= m.quoted && m.countQuestions(at.j) > 1 && !m.editsPurgedInput(at)
 	}
-	if m.Quotes || m.Record || m.compacted || m.allHistory {
-		m.review(at)
-	}
-	if m.First > 0 && m.Cut == 0 {
-		m.passEmptyReplies(at)
-	}
-	return m.Result
+	return at, true
 }
 
 // MatchRetry is Match for a request whose messages are all new, unless an earlier attempt has
@@ -204,21 +207,17 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if found {
 		return at, true
 	}
-	// The text of purged messages is gone, so only their position tells their copies.
-	end := point{m.quoted, 0}
-	if m.hasCopies(end) {
-		return end, true
+	at, found = m.retriedWithoutCopy()
+	if found {
+		return m.extend(at), true
+	}
+	copied, hasCopy := m.pointAtCopy()
+	if hasCopy && copied.i == m.quoted {
+		return m.extend(copied), true
 	}
 	at, found = m.sharedReply()
 	if found {
-		at = m.extend(at)
-		if m.quotesPurgedEnd(at) {
-			return end, true
-		}
-		return at, true
-	}
-	if m.countPurged(0) > 0 {
-		return end, true
+		return m.extend(at), true
 	}
 	allNew := point{m.sent.count(), 0}
 	if m.quotesOnlyDeclined() {
@@ -234,62 +233,10 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if found && !greets {
 		return at, true
 	}
-	at, found = m.sharedQuestion()
-	if !found && greets { // a visit whose first turn has failed
-		return allNew, true
+	if hasCopy {
+		return m.extend(copied), true
 	}
-	return at, found
-}
-
-// sharedQuestion finds the point for a request whose newest reply was purged from the middle of the
-// history, as when a side request has followed it. The input before that reply is still stored.
-func (m *matcher) sharedQuestion() (at point, found bool) {
-	reply := m.sent.get(m.quoted)
-	for _, j := range m.stored.with(m.sent.get(m.quoted + 1).hash) {
-		purged := m.remembered(m.placesAfter(j))
-		// The input may be a summary that was stored without the reply, and this request a retry.
-		wasDropped := m.rememberedAnywhere()[reply.hash] && m.equal(point{m.quoted - 1, j - 1})
-		if wasDropped {
-			return m.extend(point{m.quoted - 1, j - 1}), true
-		}
-		if purged[reply.hash] || purged[0] {
-			return m.extend(point{m.quoted + 1, j}), true
-		}
-	}
-	return m.sharedPurgedReply()
-}
-
-// sharedPurgedReply is sharedReply for the purged replies that the leader remembers.
-func (m *matcher) sharedPurgedReply() (at point, found bool) {
-	i := m.quoted
-	for m.sent.has(i) && !m.rememberedAnywhere()[m.sent.list[i].hash] {
-		i = m.sent.firstReply(i + 1)
-	}
-	if !m.sent.has(i + 1) { // a reply at the start of a request may be a greeting
-		return point{}, false
-	}
-	for j := range m.stored.count() + 1 {
-		if m.remembered(m.placesAfter(j))[m.sent.list[i].hash] {
-			return m.extend(point{i + 1, j}), true
-		}
-	}
-	return point{}, false
-}
-
-// quotesPurgedEnd reports whether the replies that a request has after a point stand for those that
-// were purged at the end of the history. The point stops short of them if the client has changed
-// their question, for example by removing retrieved text.
-func (m *matcher) quotesPurgedEnd(at point) bool {
-	if at.i <= m.quoted || m.countPurged(0) == 0 {
-		return false
-	}
-	remembered := m.remembered(m.placesAfter(0))
-	if remembered[m.sent.list[m.quoted].hash] {
-		return true
-	}
-	// A request that lacks a live answer after the point is an edit.
-	isEdit := slices.ContainsFunc(m.stored.list[:at.j], func(e entry) bool { return e.reply && !e.step })
-	return remembered[0] && !isEdit
+	return allNew, greets // a visit whose first turn has failed
 }
 
 // isUnrelated reports whether a request is of another thread, although its position alone could
@@ -339,32 +286,6 @@ func (m *matcher) afterCopies(at point) point {
 		return after
 	}
 	return at
-}
-
-// hasCopies reports whether the request has copies of the messages that were purged at a point. The
-// client may have dropped them. Inputs decide, since the copy of a purged "OK" equals a live one.
-func (m *matcher) hasCopies(at point) bool {
-	after := m.afterCopies(at)
-	if after == at {
-		return false
-	}
-	if m.opensBeforePurged(at) {
-		return false
-	}
-	_, with := m.run(after)
-	_, without := m.run(at)
-	return with >= without
-}
-
-// opensBeforePurged reports whether the request opens with the live reply before the messages that were
-// purged at a point. It then has no input by which hasCopies could decide.
-func (m *matcher) opensBeforePurged(at point) bool {
-	if !m.equal(at) || !m.sent.list[at.i].reply {
-		return false
-	}
-	purged := m.remembered(m.placesAfter(at.j))
-	mayBeCopy := purged[0] || purged[m.sent.list[at.i].hash]
-	return !mayBeCopy && !m.sent.has(at.i+1) || m.isGreeting(at.i)
 }
 
 // sharedReply finds the newest sent reply that is stored after the same message. A reply that the
@@ -513,7 +434,7 @@ func (m *matcher) keptQuestions() (at point, found bool) {
 	if m.sent.count() <= needed || m.sent.list[0].step {
 		return point{}, false
 	}
-	m.adoptVersions(0)
+	m.adoptVersions()
 	for i := max(1, m.closing); m.sent.has(i) && needed > 0; i++ {
 		places := m.stored.with(m.sent.list[i].hash)
 		if len(places) == 0 || !m.stored.get(places[0]-1).reply || !m.sent.list[i].asks() {
@@ -576,9 +497,7 @@ func (m *matcher) extend(at point) point {
 			at.j = m.endOfAnswer(at.j)
 			purged = m.countPurged(at.j)
 		default:
-			if m.Quotes {
-				m.checkInput(at)
-			}
+			m.Suspect = m.mayRepeatInput(at)
 			return at
 		}
 	}
@@ -629,17 +548,10 @@ func (m *matcher) wasDeleted(e entry) bool {
 	return false
 }
 
-// checkInput looks for copies of the messages that were purged at a point among the input after it.
-func (m *matcher) checkInput(at point) {
-	from, to := m.placesAfter(at.j)
-	if at.i == 0 || m.log.CountPurged(from, to) == 0 {
-		return
-	}
-	remembered := m.remembered(from, to)
-	m.Revives = remembered[m.sent.list[0].hash]
-	m.dropRemembered(0, at.i, remembered)
-	// A request that drops the live reply of a purged question may well repeat that question.
-	m.Suspect = remembered[0] && m.Quotes && at.i <= m.quoted && m.stored.get(at.j-1).reply
+// mayRepeatInput reports whether the request drops the live reply of a question that was purged at a
+// point, and that the leader has forgotten. It may well repeat that question.
+func (m *matcher) mayRepeatInput(at point) bool {
+	return m.Quotes && at.i <= m.quoted && m.stored.get(at.j-1).reply && m.remembered(m.placesAfter(at.j))[0]
 }
 
 // supersedes reports whether the request replaces the stored messages after a point.
@@ -663,22 +575,16 @@ func (m *matcher) hasReplyAfter(j int) bool {
 
 // editsPurgedInput reports whether the request has new input where other input was purged.
 func (m *matcher) editsPurgedInput(at point) bool {
-	if m.Revives || m.Suspect {
+	purged := m.remembered(m.placesAfter(at.j))
+	if m.Suspect || purged[m.sent.get(m.newest).hash] {
 		return false
 	}
-	for hash := range m.remembered(m.placesAfter(at.j)) {
+	for hash := range purged {
 		if hash != 0 && !isReplyHash(hash) {
 			return true
 		}
 	}
 	return false
-}
-
-// repeatsPurgedQuestion reports whether the newest message of a request was purged, and no
-// question has followed it. That is a regeneration or a retry.
-func (m *matcher) repeatsPurgedQuestion() bool {
-	from, _ := m.placesAfter(m.stored.firstQuestion(0))
-	return m.sent.has(0) && m.remembered(from, m.log.Last())[m.sent.list[0].hash]
 }
 
 // countQuestions counts the exchanges that begin among the newest n stored entries.
@@ -699,30 +605,11 @@ func (m *matcher) countQuestions(n int) (questions int) {
 // describeForeign fills the result for a request that has no stored message.
 func (m *matcher) describeForeign() {
 	if !m.Quotes && !m.Record {
-		// Only the newest message may repeat an older purged text on purpose.
-		if count := m.sent.count(); count > 1 {
-			m.dropRemembered(1, count, m.rememberedAnywhere())
-		}
-		m.Revives = m.repeatsPurgedQuestion() || m.repeatsPurgedVisit()
 		return
 	}
 	m.Foreign = m.stored.has(m.stored.firstReply(0))
 	m.Differs = m.stored.has(0)
-	// It shares no position with the history, so only copies that the leader remembers are found.
-	remembered := m.rememberedAnywhere()
-	m.Revives = m.sent.count() == 1 && remembered[m.sent.list[0].hash]
-	m.dropRemembered(0, m.sent.count(), remembered)
 	m.Unknown = m.countForgotten()
-	// In the mode Record, a linked context may have the thread.
-	mayBeElsewhere := m.Record && !m.Linked
-	if m.Quotes && !mayBeElsewhere {
-		m.unplaced = slices.Clone(m.sent.list[m.quoted:m.sent.count()])
-		inherited := m.Forgotten
-		if m.Seeks { // they do not tie the request to this context
-			inherited = 0
-		}
-		m.dropUnplaced(inherited)
-	}
 	if m.Foreign && !m.stored.has(certain) {
 		hasStep := slices.ContainsFunc(m.stored.list, func(e entry) bool { return e.step })
 		m.Single = !hasStep && m.countQuestions(m.stored.count()) == 1

@@ -9,11 +9,12 @@ import "slices"
 //	q1 Wait call result a1  q1 "Wait a1" q2       the answer, as a chat UI joins its texts
 //	q1 U s a1               q1 a1 q2 U s          new input from q2 on: U s closes each request
 
-// recognize sets prefill, quoted, NewVisit and Quotes, and adopts the joined replies.
+// recognize sets prefill, newest, quoted, NewVisit and Quotes, and adopts the joined replies.
 func (m *matcher) recognize() {
 	for m.sent.get(m.prefill).reply {
 		m.prefill++
 	}
+	m.newest = m.prefill
 	m.quoted = m.sent.firstReply(m.prefill)
 	m.adoptAnswers()
 	m.passClosingBlock()
@@ -28,7 +29,7 @@ func (m *matcher) adoptAnswers() {
 	for m.equal(point{m.quoted + same, same}) {
 		same++
 	}
-	var finals map[words]Print // the usual request needs none
+	var finals map[words]entry // the usual request needs none
 	for i := m.quoted + same; m.sent.has(i); i++ {
 		e := &m.sent.list[i]
 		isText := e.reply && !e.step && !e.mixed
@@ -40,6 +41,8 @@ func (m *matcher) adoptAnswers() {
 		}
 		final, found := finals[e.said()]
 		if found {
+			// A purge of the final reply then stores this form too.
+			m.Versions = append(m.Versions, Version{final.at, e.Print})
 			e.hash, e.arguments, e.joined = final.hash, final.arguments, true
 		}
 	}
@@ -47,22 +50,22 @@ func (m *matcher) adoptAnswers() {
 
 // finalReplies returns the last message of each stored answer, by the texts that end with it. They may
 // begin at any step, and are also listed as they were before an edit through the API.
-func (m *matcher) finalReplies() map[words]Print {
-	finals := map[words]Print{}
-	var final Print
+func (m *matcher) finalReplies() map[words]entry {
+	finals := map[words]entry{}
+	var final entry
 	var shown, written words
 	for j := 0; m.stored.has(j); j++ {
 		e := m.stored.list[j]
 		if !e.reply {
 			if e.asks() {
-				final = Print{}
+				final = entry{}
 			}
 			continue
 		}
 		// A final reply has a call if the provider has run that itself.
 		endsAnswer := j == 0 || m.stored.list[j-1].asks() || !e.step && m.mayPrecedePurgedInput(j)
 		if endsAnswer {
-			final, shown, written = e.Print, words{}, words{}
+			final, shown, written = e, words{}, words{}
 		}
 		if final.IsBlank() { // the answer ends with a tool result
 			continue
@@ -106,7 +109,10 @@ func (m *matcher) passClosingBlock() {
 	// A single turn may also have brought a history along, which this request regenerates or edits.
 	endsAlike := m.equal(point{m.quoted - 1, copies[0] - 1})
 	if len(copies) > 1 || endsAlike && m.hasOtherQuestion(at) {
-		m.closing = at.i
+		m.closing, m.newest = at.i, at.i
+		if !m.sent.get(at.i).asks() { // the user has asked the same again
+			m.newest--
+		}
 		m.quoted = m.sent.firstReply(at.i)
 	}
 }

@@ -11,6 +11,11 @@
 //
 // A write to the draft with the turn's key and a GuardParameter also renews a lock that the turn has.
 // Its response then has "renewed":true.
+//
+// The invariant of a context with purges: a resent message reaches the model or a log only if it is
+// paired with a live message, or else has no purged hash and does not stand where an unpaired purged
+// message stood. Only the newest input is exempt, since the user may say anything again. Every request
+// passes redact at the one exit of Match, and leaves through Window.Unpurged.
 package turn
 
 import (

@@ -42,10 +42,10 @@ func (m *matcher) noteVersions(sent []entry, slots []slot) {
 	}
 }
 
-// adoptVersions makes the stored entries from j on equal to their versions that the request has. It
-// reports whether there are any.
-func (m *matcher) adoptVersions(j int) (adopted bool) {
-	for ; m.stored.has(j); j++ {
+// adoptVersions makes the stored entries equal to their versions that the request has.
+func (m *matcher) adoptVersions() {
+	adopted := false
+	for j := 0; m.stored.has(j); j++ {
 		e := &m.stored.list[j]
 		if len(m.sent.with(e.hash)) > 0 {
 			continue
@@ -53,12 +53,10 @@ func (m *matcher) adoptVersions(j int) (adopted bool) {
 		// A purged message may have moved to the place of one that the client has deleted.
 		version := m.log.Resent(e.at)
 		if len(m.sent.with(version.hash)) > 0 && !version.guessed && !m.rememberedAnywhere()[version.hash] {
-			m.findJoinedVersion(j, version)
 			e.hash, adopted = version.hash, true
 		}
 	}
 	if adopted {
 		m.stored.byHash = nil
 	}
-	return adopted
 }
