@@ -120,6 +120,7 @@ func Match(sent []Print, log Log, o Options) Result {
 	m := &matcher{Options: o, log: log, request: sent, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
 	m.recognize()
+	m.adoptOldTexts()
 	at, found := m.place()
 	m.redact()
 	if found && (m.Quotes || m.Record || m.compacted || m.allHistory) {
@@ -214,6 +215,10 @@ func (m *matcher) findPoint() (at point, found bool) {
 	copied, hasCopy := m.pointAtCopy()
 	if hasCopy && copied.i == m.quoted {
 		return m.extend(copied), true
+	}
+	at, found = m.pointAtDeletedReply()
+	if found {
+		return m.extend(at), true
 	}
 	at, found = m.sharedReply()
 	if found {
@@ -385,6 +390,10 @@ func (m *matcher) repeatedInput() (at point, found bool) {
 		replies++
 	}
 	n := m.overlap(count, replies)
+	question := m.stored.firstQuestion(0)
+	if n == 0 && m.overlap(count, question) < count { // the aborted reply has followed tool steps
+		replies, n = question, m.overlap(count, question)
+	}
 	hasInput := slices.ContainsFunc(m.sent.list[:count-n], func(e entry) bool { return !e.reply })
 	wholeQuestion := !m.stored.has(replies+n) || m.stored.list[replies+n].reply
 	retriesQuestion := m.Retry && !hasInput
@@ -482,7 +491,7 @@ func (m *matcher) extend(at point) point {
 		case isHistory && purged > 0 && !m.isNewStep(at):
 			at.i--
 			purged--
-		case isHistory && at.j == 0 && m.wasDeleted(next):
+		case isHistory && at.j == 0 && m.wasDeleted(next, 0):
 			at.i--
 		case isHistory && next.reply && !next.step && m.answerHasStep(at.j) && !m.returnsToReply(at):
 			// A chat UI resends the texts of an answer, perhaps joined, without its tool steps.
@@ -536,18 +545,6 @@ func (m *matcher) countPurged(j int) int {
 	return m.log.CountPurged(m.placesAfter(j))
 }
 
-// wasDeleted reports whether a message was deleted from the end of the history.
-func (m *matcher) wasDeleted(e entry) bool {
-	from, to := m.placesAfter(0)
-	for place := from; place <= to && m.work < maxWork; place++ {
-		m.work++
-		if former, _ := m.log.Former(place); former.hash == e.hash {
-			return true
-		}
-	}
-	return false
-}
-
 // mayRepeatInput reports whether the request drops the live reply of a question that was purged at a
 // point, and that the leader has forgotten. It may well repeat that question.
 func (m *matcher) mayRepeatInput(at point) bool {
@@ -557,7 +554,9 @@ func (m *matcher) mayRepeatInput(at point) bool {
 // supersedes reports whether the request replaces the stored messages after a point.
 func (m *matcher) supersedes(at point) bool {
 	switch {
-	case !m.hasReplyAfter(at.j) && !m.hasPurgedReplyAfter(at.j):
+	case at.j == 0:
+		return false
+	case !m.hasReplyAfter(at.j) && !m.hasPurgedReplyAfter(at.j) && !m.endsWithLostReply():
 		return false // another writer has added them
 	case at.i == 0:
 		return true // regenerate

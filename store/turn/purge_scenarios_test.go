@@ -299,7 +299,7 @@ func TestPurgeScenarios(t *testing.T) {
 	// A fix lowers these counts. A client without a cause has no fault.
 	known := map[string]faults{
 		"changed history":      {leaked: 1, storedAgain: 1, lost: 1},
-		"other retrieved text": {leaked: 14, storedAgain: 14, storedTwice: 4},
+		"other retrieved text": {leaked: 14, storedAgain: 14},
 		"forgotten":            {leaked: 22, storedAgain: 11, lost: 24},
 	}
 	totals := map[string]faults{}

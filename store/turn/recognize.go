@@ -25,12 +25,8 @@ func (m *matcher) recognize() {
 // adoptAnswers gives each sent reply that has the joined texts of a stored answer the hash of the final
 // reply of that answer.
 func (m *matcher) adoptAnswers() {
-	same := 0
-	for m.equal(point{m.quoted + same, same}) {
-		same++
-	}
 	var finals map[words]entry // the usual request needs none
-	for i := m.quoted + same; m.sent.has(i); i++ {
+	for i := m.quoted + m.countSame(); m.sent.has(i); i++ {
 		e := &m.sent.list[i]
 		isText := e.reply && !e.step && !e.mixed
 		if !isText || m.isLive(*e) || m.rememberedAnywhere()[e.hash] {
@@ -48,6 +44,14 @@ func (m *matcher) adoptAnswers() {
 	}
 }
 
+// countSame counts the sent entries from the quoted reply backwards that equal the newest stored ones.
+func (m *matcher) countSame() (same int) {
+	for m.equal(point{m.quoted + same, same}) {
+		same++
+	}
+	return same
+}
+
 // finalReplies returns the last message of each stored answer, by the texts that end with it. They may
 // begin at any step, and are also listed as they were before an edit through the API.
 func (m *matcher) finalReplies() map[words]entry {
@@ -63,7 +67,9 @@ func (m *matcher) finalReplies() map[words]entry {
 			continue
 		}
 		// A final reply has a call if the provider has run that itself.
-		endsAnswer := j == 0 || m.stored.list[j-1].asks() || !e.step && m.mayPrecedePurgedInput(j)
+		isLast := j == 0 || m.stored.list[j-1].asks()
+		precedesNote := !final.IsBlank() && !final.recorded && m.isGenerated(j)
+		endsAnswer := isLast || !e.step && (precedesNote || m.mayPrecedePurgedInput(j))
 		if endsAnswer {
 			final, shown, written = e, words{}, words{}
 		}
