@@ -95,6 +95,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	want := parent.want
 	want.Thread, want.MustExist, want.Overlapped = turn.Linked, true, false
 	want.Shortened, want.Forgotten = want.Shortened || parent.HasPurged(), max(want.Forgotten, parent.Forgotten)
+	want.PromptPurged = want.PromptPurged || parent.PromptPurged
 	thread := parent.Unpurged(want.Input, parent.First)
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)

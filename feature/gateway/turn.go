@@ -276,7 +276,8 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	// A client that sends only new messages sends its instructions once, so the first turn stores
 	// them. Anthropic's are no messages, and come with each request.
 	isFirstTurn := t.Anchor == 0 || t.Place == turn.Displacing
-	if t.want.Format != "anthropic" && isFirstTurn {
+	promptPurged := t.PromptPurged || t.want.PromptPurged
+	if t.want.Format != "anthropic" && isFirstTurn && !promptPurged {
 		for _, m := range t.want.Instructions {
 			marked := jsonscan.ParseFields(m).Without("metadata").Around([]byte(window.InstructionsMark))
 			t.input = append(t.input, slices.Concat(marked...))

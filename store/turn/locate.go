@@ -44,6 +44,9 @@ func (t *start) locate() error {
 	} else {
 		t.describeThread()
 	}
+	if err := t.findPurgedPrompt(); err != nil {
+		return err
+	}
 	if err := t.amend(&match); err != nil {
 		return err
 	}
@@ -227,7 +230,7 @@ func (t *start) choosePlace(match *Result) Placement {
 func (t *start) inputSeq() uint64 {
 	seq := t.out.LastSeq + 1
 	isFirstTurn := t.out.Anchor == 0 || t.out.Place == Displacing
-	if t.Format != "anthropic" && isFirstTurn {
+	if isFirstTurn && t.storesInstructions() {
 		seq += uint64(len(t.Instructions))
 	}
 	return seq

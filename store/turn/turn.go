@@ -157,6 +157,8 @@ type Request struct {
 	Shortened bool
 	// Forgotten is the Window.Forgotten of its parent.
 	Forgotten int
+	// PromptPurged is that of its parent's Window.
+	PromptPurged bool `json:",omitempty"`
 	// Prompt is the result of HashPrompt, or 0 from an earlier release.
 	Prompt uint16
 	// Repairs says that the caller will store the messages as Storable returns them.
@@ -289,6 +291,8 @@ type Window struct {
 	Forgotten int
 	// Unseen says that the request has a reply that the context lacks.
 	Unseen bool
+	// PromptPurged forbids a first turn to store its instructions. An earlier release never sets it.
+	PromptPurged bool `json:",omitempty"`
 	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.
 	Purged []int
 	// PurgedTexts are the indexes in Request.Input of the messages that have the fingerprint of a purged
