@@ -3,6 +3,7 @@ package turn
 import (
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -25,7 +26,11 @@ const (
 func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state.SealedPrint) {
 	history := op.History()
 	log := l.newLog(op, &history, store.Incarnation(&op.View))
-	stores := l.sealer.canSeal() && op.View.Rules() >= state.RulesTally && log.hasTurns()
+	hasTurns := log.hasTurns()
+	if hasTurns && !l.sealer.canSeal() {
+		l.warnUnsealed(op)
+	}
+	stores := l.sealer.canSeal() && op.View.Rules() >= state.RulesTally && hasTurns
 	left, bytesLeft := maxFingerprinted, maxFingerprintedBytes
 	var f fingerprinter
 	for _, r := range slices.Backward(seqs) {
@@ -49,6 +54,12 @@ func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state
 		}
 	}
 	return prints
+}
+
+func (l *Leader) warnUnsealed(op *store.Op) {
+	l.store.Logger.Line(ops.LevelWarn, "purge_without_secret").Bytes("context_id", op.ID).
+		Send("this node has no secret, so after a restart a resent copy of a purged message may reach the model; " +
+			"set FASTPACA_CLUSTER_SECRET, and remove the message from the client's history")
 }
 
 // findPurgedTexts is locate for Request.FindsPurged.
