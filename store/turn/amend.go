@@ -48,10 +48,10 @@ func (t *start) amend(match *Result) error {
 	}
 	switch {
 	case promptReturns, a.hasDialogue && !stored:
-		match.Differs = true
+		match.History = Differs
 	case followed:
 		// The window may have more than the request, such as the back end's notes.
-		match.Differs, match.Omits = false, true
+		match.History = Omits
 	}
 	return nil
 }

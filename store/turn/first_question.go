@@ -53,7 +53,9 @@ func (m *matcher) matchFirstQuestion() bool {
 	if int(newest.at) > shared.first {
 		// The stored reply has lost its question, which this one may repeat.
 		lacksQuestion := shared.next > 0 && m.log.Shown(shared.next).reply
-		m.Suspect = lacksQuestion && m.purgedBetween(shared.kept, shared.next)[0]
+		if lacksQuestion && m.purgedBetween(shared.kept, shared.next)[0] {
+			m.Input = Suspect
+		}
 	}
 	return true
 }
@@ -124,17 +126,17 @@ func (m *matcher) replaceBranch() bool {
 	}
 	m.describeForeign()
 	m.Unseen = true
-	m.Differs = false // after the cut, the window has the client's history
+	m.History = Same // after the cut, the window has the client's history
 	m.replaceAfter(shared)
 	return true
 }
 
 // replaceAfter makes the rest of the request replace the rest of the live view.
 func (m *matcher) replaceAfter(shared sharedStart) {
-	m.Restarts = true
+	m.Relation = Restarts
 	m.First = shared.first
 	m.Cut = shared.kept + 1
-	m.Omits = shared.omits
+	m.worsen(Omits, shared.omits)
 }
 
 // findSharedStart compares both lists from their first messages on. It reads the log itself, since

@@ -58,8 +58,8 @@ func TestFullHistoryReplacesTheFirstExchange(t *testing.T) {
 		sent := parse(c.sent)
 		got := Match(testPrints.OfAll(sent), newLog(c.stored), Options{FullHistory: true})
 		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t", parse(c.fresh), c.cut, c.purged, c.revives, c.suspect),
-			fmt.Sprintf("%s %d %v %t %t", sent[got.First:], got.Cut, got.Purged, got.Revives, got.Suspect), c.name)
-		assert.False(t, got.Differs, c.name)
+			fmt.Sprintf("%s %d %v %t %t", sent[got.First:], got.Cut, got.Purged, got.Input == Revived, got.Input == Suspect), c.name)
+		assert.NotEqual(t, Differs, got.History, c.name)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestFullHistoryMatchesOtherRequestsLikeAuto(t *testing.T) {
 func TestFullHistoryReadsNoAbandonedAnswerAfterAPurge(t *testing.T) {
 	for stored, sent := range map[string]string{"a x:Old A": "a Old b", "a x:Old tool A b B": "a Old b B c"} {
 		got := Match(testPrints.OfAll(parse(sent)), newLog(stored), Options{FullHistory: true})
-		assert.True(t, got.Differs, stored)
+		assert.Equal(t, Differs, got.History, stored)
 		assert.Equal(t, []int{1}, got.Purged, stored)
 	}
 }

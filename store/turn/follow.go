@@ -26,7 +26,7 @@ type follower struct {
 // followHistory adds the changes of the client's history to a. It reports whether the window has that
 // history once a is stored, and otherwise updates match.
 func (t *start) followHistory(log *storedLog, match *Result, a *amendment) (complete bool) {
-	if !match.Quotes || match.Restarts || match.First == 0 {
+	if !match.Quotes || match.Relation == Restarts || match.First == 0 {
 		return false
 	}
 	f := &follower{storedLog: log, bytesLeft: maxInspectedBytes}
@@ -50,7 +50,7 @@ func (t *start) followHistory(log *storedLog, match *Result, a *amendment) (comp
 	a.edited, a.replacements = found.edits[:len(edits)], edits
 	a.hasDialogue = len(found.hidden)+len(edits) > 0
 	if found.returns || len(found.hidden)+len(edits) < all {
-		match.Differs = true
+		match.History = Differs
 		return false
 	}
 	return !found.incomplete
@@ -59,7 +59,7 @@ func (t *start) followHistory(log *storedLog, match *Result, a *amendment) (comp
 // omitsOnlyNotes reports whether a history differs only by the back end's notes, which its client cannot
 // know. Auto stores no change, but the model must still read those.
 func (f *follower) omitsOnlyNotes(match *Result) bool {
-	if !match.Differs {
+	if match.History != Differs {
 		return false
 	}
 	found := findChanges(f.turn.inputPrints(), f.storedLog, match, true, f)
@@ -70,7 +70,7 @@ func (f *follower) omitsOnlyNotes(match *Result) bool {
 // mayHaveChanges spares the usual request the comparison. Match has not looked at the stored messages after
 // the last resent one.
 func (t *start) mayHaveChanges(log *storedLog, match *Result) bool {
-	if match.Differs || match.LacksReply {
+	if match.History == Differs || match.LacksReply {
 		return true
 	}
 	// Match takes a message that a turn has hidden for one that the back end has deleted.

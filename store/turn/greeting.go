@@ -90,7 +90,7 @@ func (m *matcher) mayRepeatForgotten() bool {
 // greeting. The user then regenerates its reply.
 func (m *matcher) repeatsPurgedVisit() bool {
 	precedesCopy := func(j int) bool { return m.remembered(m.placesAfter(j))[m.sent.list[m.newest].hash] }
-	return m.NewVisit && slices.ContainsFunc(m.stored.with(m.sent.list[m.quoted].hash), precedesCopy)
+	return m.newVisit && slices.ContainsFunc(m.stored.with(m.sent.list[m.quoted].hash), precedesCopy)
 }
 
 // sharedVisit finds the point for a request that shares no reply but its greeting, which ends with

@@ -29,7 +29,7 @@ func (t *start) locate() error {
 			return err
 		}
 	}
-	if match.Revives {
+	if match.Input == Revived {
 		return ErrMessagePurged.New("the newest message of the request was purged from this context, " +
 			"and the model was not called; remove it from the history, and send another")
 	}
@@ -90,17 +90,17 @@ func (t *start) isClientsThread() bool { return t.Mode == Record || t.Thread >= 
 // chooseReading decides whose history the model reads.
 func (t *start) chooseReading(match *Result) {
 	out := &t.out
-	t.selfContained = match.Quotes || match.Restarts || out.Anchor == 0
+	t.selfContained = match.Quotes || match.Relation == Restarts || out.Anchor == 0
 	// Rejecting it would block every new question here. So it is sent, but not stored.
-	if match.Suspect {
+	if match.Input == Suspect {
 		out.First = len(t.Input)
 	}
-	t.changed = match.Differs && !t.isClientsThread()
+	t.changed = match.History == Differs && !t.isClientsThread()
 	tooMany := len(t.Input)-out.First > MaxInput
 	switch {
-	case t.Owner == OwnerClient, t.isClientsThread(), match.Differs, match.Suspect, tooMany:
+	case t.Owner == OwnerClient, t.isClientsThread(), match.History == Differs, match.Input == Suspect, tooMany:
 		out.Reads = CutRequest
-	case match.Omits:
+	case match.History == Omits:
 		out.Reads = AlteredWindow
 	}
 }
@@ -159,13 +159,13 @@ func (t *start) match() (Result, error) {
 	if t.Thread == Main && t.mayReadRequest() && t.contestsOpening(&result) {
 		options.Record = true
 		again := Match(t.inputPrints(), log, options)
-		result.Differs = result.Differs || again.Cut > 0
+		result.worsen(Differs, again.Cut > 0)
 		if again.Cut > 0 && t.Tools != t.openedWithTools() { // otherwise either may be the agent
 			result = again
 		}
 	}
-	if !result.Differs && !t.isClientsThread() {
-		result.Differs = !t.hasRetold(log, result.Retold)
+	if result.History != Differs && !t.isClientsThread() {
+		result.worsen(Differs, !t.hasRetold(log, result.Retold))
 	}
 	for _, version := range result.Versions {
 		t.leader.memory.Put(log.resentKey(version.Place), version.Print)
@@ -186,7 +186,8 @@ func (t *start) choosePlace(match *Result) Placement {
 	out := &t.out
 	// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
 	// A displaced thread goes on in its linked context, or it would be stored twice.
-	followsTitle := t.Mode == Record && match.Single && t.Tools && !t.openedWithTools() && t.op.View.Ext.Edits.Up(1) == 1
+	bringsTools := t.Mode == Record && match.Relation == Unrelated && t.Tools && !t.openedWithTools()
+	followsTitle := bringsTools && isSingleExchange(t.log()) && t.op.View.Ext.Edits.Up(1) == 1
 	givesWay := out.Busy && t.Thread == MainIfFree
 	side := false
 	switch {
@@ -211,10 +212,10 @@ func (t *start) choosePlace(match *Result) Placement {
 	case followsTitle:
 		side = givesWay
 	case t.displacesGuardrail(match):
-		out.First, out.Cut, match.Differs = 0, 1, true
+		out.First, out.Cut, match.History = 0, 1, Differs
 		return Displacing
 	default:
-		mayBeUnrelated := match.Foreign || match.Tentative
+		mayBeUnrelated := match.Relation == Unrelated || match.Relation == Proposes
 		recordedApart := t.Mode == Record && mayBeUnrelated
 		side = recordedApart || givesWay || t.hasOtherPrompt(match)
 		out.Unseen = match.Unseen

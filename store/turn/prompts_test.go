@@ -33,7 +33,7 @@ func TestOmittedPrompts(t *testing.T) {
 	} {
 		got := Match(testPrints.OfAll(parse(c.sent)), newLog(c.stored), Options{})
 		assert.Equal(t, c.omitted, got.OmittedPrompts, c.name)
-		assert.False(t, got.Differs, c.name)
+		assert.NotEqual(t, Differs, got.History, c.name)
 		assert.Zero(t, got.Cut, c.name)
 	}
 }

@@ -156,10 +156,10 @@ func (s *scenario) send(request, reply []said) bool {
 			place.former = cmp.Or(place.former, version.Print)
 		}
 	}
-	if got.Revives {
+	if got.Input == Revived {
 		return false
 	}
-	if got.Suspect {
+	if got.Input == Suspect {
 		got.First = len(request)
 	}
 	var kept, fresh []said
@@ -175,12 +175,12 @@ func (s *scenario) send(request, reply []said) bool {
 	if s.hasPurged(fresh) {
 		s.storedAgain = 1
 	}
-	isSide := s.mode == "record" && (got.Foreign || got.Tentative)
+	isSide := s.mode == "record" && (got.Relation == Unrelated || got.Relation == Proposes)
 	if !isSide {
 		s.store(got.Cut, fresh)
 	}
 	read := s.live()
-	if s.mode == "record" || got.Differs || got.Suspect {
+	if s.mode == "record" || got.History == Differs || got.Input == Suspect {
 		read = kept
 	}
 	if s.hasPurged(read) {

@@ -9,7 +9,7 @@ import "slices"
 //	q1 Wait call result a1  q1 "Wait a1" q2       the answer, as a chat UI joins its texts
 //	q1 U s a1               q1 a1 q2 U s          new input from q2 on: U s closes each request
 
-// recognize sets prefill, newest, quoted, NewVisit and Quotes, and adopts the joined replies.
+// recognize sets prefill, newest, quoted, newVisit and Quotes, and adopts the joined replies.
 func (m *matcher) recognize() {
 	for m.sent.get(m.prefill).reply {
 		m.prefill++
@@ -18,8 +18,8 @@ func (m *matcher) recognize() {
 	m.quoted = m.sent.firstReply(m.prefill)
 	m.adoptAnswers()
 	m.passClosingBlock()
-	m.NewVisit = m.sent.has(m.quoted) && m.beginsVisit()
-	m.Quotes = m.sent.has(m.quoted) && !m.NewVisit
+	m.newVisit = m.sent.has(m.quoted) && m.beginsVisit()
+	m.Quotes = m.sent.has(m.quoted) && !m.newVisit
 }
 
 // adoptAnswers gives each sent reply that has the joined texts of a stored answer the hash of the final

@@ -138,12 +138,14 @@ func (s *sweep) drop(e entry, place uint64) {
 	s.reached = max(s.reached, place)
 }
 
-// redact sets Purged and Revives. Every result of Match passes here, wherever its request was placed.
+// redact sets Purged, and finds a Revived input. Every result of Match passes here, wherever its request was placed.
 func (m *matcher) redact() {
 	// A request with only new input asks only for the newest exchange, and so reads no others.
 	hasOnlyInput := m.sent.count() == 1 && m.First == 0
 	if hasOnlyInput {
-		m.Revives = m.revives(0)
+		if m.revives(0) {
+			m.Input = Revived
+		}
 		return
 	}
 	a := m.align()
@@ -164,7 +166,10 @@ func (m *matcher) redact() {
 		}
 	}
 	m.Purged = slices.Sorted(maps.Keys(s.copies))
-	m.Revives = count < len(a.resent)-m.newest && m.revives(s.reached)
+	isNew := count < len(a.resent)-m.newest
+	if isNew && m.revives(s.reached) {
+		m.Input = Revived
+	}
 }
 
 // revives reports whether the newest input regenerates or retries a purged one. reached is the newest
@@ -174,7 +179,7 @@ func (m *matcher) revives(reached uint64) bool {
 		return false
 	}
 	hash := m.sent.list[m.newest].hash
-	isWholeThread := m.Restarts && !m.Quotes || m.Record && m.sent.count() == 1
+	isWholeThread := m.Relation == Restarts && !m.Quotes || m.Record && m.sent.count() == 1
 	if isWholeThread {
 		return m.rememberedAnywhere()[hash]
 	}

@@ -2,16 +2,16 @@ package turn
 
 import "slices"
 
-// review is a diff of both lists before the point where they part, from the newest message to the
-// oldest. Equal messages pair up, and each gap between two pairs is judged by what it holds.
+// The last stage of Match is a diff of both lists before the point where they part, from the newest
+// message to the oldest. Equal messages pair up, and each gap between two pairs is judged by what it holds.
 
-// review sets Differs, Omits and the fields for prompts.
+// review sets History and the fields for prompts.
 func (m *matcher) review(at point) {
 	// The gap ends before these: a position in the request, and a place.
 	sentEnd := uint64(m.First) + 1
 	_, placeEnd := m.placesAfter(at.j)
 	placeEnd++
-	m.Differs = m.compacted || m.leavesAnswerAfterPurge(at)
+	m.worsen(Differs, m.compacted || m.leavesAnswerAfterPurge(at))
 	// Bounded: each round passes at least one sent message.
 	for {
 		next := m.nextPair(at)
@@ -22,18 +22,18 @@ func (m *matcher) review(at point) {
 			m.judge(gap{at, next, sent.at + 1, sentEnd, stored.at + 1, placeEnd})
 		}
 		if sent.at == 0 {
-			m.Omits = m.Omits || m.stored.has(at.j)
-			m.Differs = m.Differs || m.startsOver(at.j)
+			m.worsen(Omits, m.stored.has(at.j))
+			m.worsen(Differs, m.startsOver(at.j))
 			m.findOmittedPrompts(at.j)
 			return
 		}
-		m.Differs = m.Differs || sent.arguments != stored.arguments
+		m.worsen(Differs, sent.arguments != stored.arguments)
 		at = point{next.i + 1, next.j + 1}
 		// Reading the next entries has added the reasoning before these two.
 		m.sent.has(at.i)
 		m.stored.has(at.j)
 		lacksReasoning := m.stored.list[next.j].sealed && !m.sent.list[next.i].sealed
-		m.Omits = m.Omits || lacksReasoning || sent.joined
+		m.worsen(Omits, lacksReasoning || sent.joined)
 		sentEnd, placeEnd = sent.at, stored.at
 	}
 }
@@ -150,20 +150,20 @@ func (m *matcher) judge(g gap) {
 		case steps > 0 && e.reply && !e.step: // a chat UI's texts around tool calls
 			m.Retold = append(m.Retold, Retold{Index: e.index(), From: g.placeFrom, End: g.placeEnd})
 		default:
-			m.Differs = true
+			m.History = Differs
 		}
 	}
 	isNewPrompt := func(p Print) bool { return p.IsPrompt() && !prompts[p.arguments] }
 	if purged == 0 && slices.ContainsFunc(m.request[g.sentFrom-1:g.sentEnd-1], isNewPrompt) {
-		m.Differs = true
+		m.History = Differs
 	}
 	// A request may begin anywhere in the history.
 	lacksPlainReply := replies > 0 && steps == 0
 	lacksReplyAfterPurge := m.FullHistory && replies > 0 && purged > 0 // see leavesAnswerAfterPurge
 	lacksDialogue := questions > 0 || lacksPlainReply || lacksReplyAfterPurge
 	if g.sentFrom > 1 && lacksDialogue {
-		m.Differs = true
+		m.History = Differs
 	}
 	m.LacksReply = m.LacksReply || g.sentFrom > 1 && replies > 0
-	m.Omits = m.Omits || steps > 0
+	m.worsen(Omits, steps > 0)
 }

@@ -95,7 +95,7 @@ func (t *start) hasOtherPrompt(match *Result) bool {
 		// The client has dropped the first reply to these instructions, and kept one from a linked
 		// context. So they may be those of a guardrail, whose reply needs no protection. A history with
 		// another first question shows nothing of the kind.
-		if continued == 0 && replaced == t.Prompt && !match.Restarts {
+		if continued == 0 && replaced == t.Prompt && match.Relation != Restarts {
 			t.Prompt = 0
 		}
 		return false
@@ -128,7 +128,7 @@ func (t *start) displacesGuardrail(match *Result) bool {
 // contestsOpening reports whether a request without a history has other instructions than the
 // newest turn of a context that is short enough to have no other exchange.
 func (t *start) contestsOpening(match *Result) bool {
-	if t.Mode != Auto || match.Quotes || match.NewVisit || match.First > 0 || t.Prompt <= NoPrompt || t.out.LastSeq > maxSoughtTurn {
+	if t.Mode != Auto || match.Quotes || match.Relation != Appends || t.Prompt <= NoPrompt || t.out.LastSeq > maxSoughtTurn {
 		return false
 	}
 	newest := t.promptBefore(t.out.LastSeq + 1)

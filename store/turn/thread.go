@@ -15,7 +15,8 @@ func (t *start) describeParent(match *Result) {
 		return
 	}
 	// A sub-agent may start in an agent's first exchange, which has tools.
-	t.out.MayContinue = match.Single && !t.openedWithTools()
+	sharesNothing := match.Relation == Unrelated || match.Relation == Restarts && match.Unseen
+	t.out.MayContinue = sharesNothing && !t.openedWithTools() && isSingleExchange(t.log())
 	t.eachRecord(t.out.LastSeq+1, func(_ uint64, r *record.Record) bool {
 		t.out.MayContinue = t.out.MayContinue || t.Prompt != 0 && r.Prompt == t.Prompt
 		return !t.out.MayContinue

@@ -322,8 +322,17 @@ func TestMatch(t *testing.T) {
 		sent := parse(c.sent)
 		got := Match(testPrints.OfAll(sent), newLog(c.stored), c.Options)
 		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t %t", parse(c.fresh), c.cut, c.purged, c.differs, c.revives, c.suspect),
-			fmt.Sprintf("%s %d %v %t %t %t", sent[got.First:], got.Cut, got.Purged, got.Differs, got.Revives, got.Suspect), c.name)
+			fmt.Sprintf("%s %d %v %t %t %t", sent[got.First:], got.Cut, got.Purged, got.History == Differs, got.Input == Revived, got.Input == Suspect), c.name)
 	}
+}
+
+func TestRelations(t *testing.T) {
+	for sent, want := range map[string]Relation{
+		"d": Appends, "G d": Visits, "c C d": Continues, "b B d": Replaces, "a A d": Proposes, "y Y d": Unrelated,
+	} {
+		assert.Equal(t, want, Match(testPrints.OfAll(parse(sent)), newLog("G a A b B c C"), Options{}).Relation, sent)
+	}
+	assert.Equal(t, Restarts, Match(testPrints.OfAll(parse("b")), newLog("a A"), Options{FullHistory: true}).Relation)
 }
 
 // TestVersionsIdentifyCopies resends a history, and then a request that has lost its positions.
