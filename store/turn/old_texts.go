@@ -43,7 +43,7 @@ func (m *matcher) editsByOldText() map[uint64]Print {
 		}
 		// A reply that no turn has generated is an edit of the one before it, and no regeneration.
 		endsAnswer := j == 0 || m.stored.list[j-1].asks()
-		if !e.reply || e.step || e.recorded || !endsAnswer {
+		if !e.reply || e.step || e.recorded || e.edited || !endsAnswer {
 			continue
 		}
 		for hash := range m.hiddenBetween(m.stored.get(j+1).at, e.at) {

@@ -1,6 +1,9 @@
 package turn
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // The second stage of Match decides what is stored. It finds the point at which the request leaves the
 // stored history (points.go), and whether the request replaces what follows that.
@@ -33,9 +36,10 @@ func (m *matcher) place() (at point, found bool) {
 	}
 	m.Relation = Replaces
 	m.Cut = m.stored.get(at.j).at + 1
-	// If the edit of a purged question went to a linked context, the next request would
+	// If the replacement of a purged message went to a linked context, the next request would
 	// seem to have a copy in its position.
-	if at.i <= m.quoted && m.countQuestions(at.j) > 1 && !m.editsPurgedInput(at) {
+	replacesPurged := m.editsPurgedInput(at) || m.regeneratesPurgedReply(at)
+	if at.i <= m.quoted && m.countQuestions(at.j) > 1 && !replacesPurged {
 		m.Relation = Proposes
 	}
 	return at, true
@@ -66,7 +70,7 @@ func (m *matcher) extend(at point) point {
 			purged--
 		case isHistory && at.j == 0 && m.wasDeleted(next, 0):
 			at.i--
-		case isHistory && next.reply && !next.step && m.answerHasStep(at.j) && !m.returnsToReply(at):
+		case isHistory && m.hasOnlyTexts(at.i-1) && m.answerHasStep(at.j) && !m.returnsToReply(at):
 			// A chat UI resends the texts of an answer, perhaps joined, without its tool steps.
 			for at.i > m.quoted && m.sent.list[at.i-1].reply {
 				at.i--
@@ -86,6 +90,19 @@ func (m *matcher) extend(at point) point {
 		}
 	}
 	return at
+}
+
+// hasOnlyTexts reports whether sent entry i is a reply, and no call follows it. In Responses, the text
+// before a call is an item of its own.
+func (m *matcher) hasOnlyTexts(i int) bool {
+	first := i
+	for m.sent.get(i).reply {
+		if m.sent.list[i].step {
+			return false
+		}
+		i--
+	}
+	return i < first
 }
 
 // endOfAnswer returns the index of the last of the replies and steps that follow stored entry j.
@@ -159,6 +176,16 @@ func (m *matcher) editsPurgedInput(at point) bool {
 		}
 	}
 	return false
+}
+
+// regeneratesPurgedReply reports whether the request ends at a point whose answer has lost a reply to a purge.
+func (m *matcher) regeneratesPurgedReply(at point) bool {
+	if at.i > 0 {
+		return false
+	}
+	from, _ := m.placesAfter(at.j)
+	_, to := m.placesAfter(m.endOfAnswer(at.j))
+	return slices.ContainsFunc(slices.Collect(maps.Keys(m.remembered(from, to))), isReplyHash)
 }
 
 // countQuestions counts the exchanges that begin among the newest n stored entries.

@@ -70,7 +70,8 @@ func (a *alignment) readSlots() {
 			if version.guessed || a.purged[version.hash] {
 				version = Print{}
 			}
-			if s.reply && followsPurgedReply && !version.IsBlank() {
+			// A shorter version has no further text. The purged reply is then an earlier attempt.
+			if s.reply && followsPurgedReply && version.letters > s.letters {
 				s.joinedForm = version.hash
 				a.purged[version.hash] = true
 			}

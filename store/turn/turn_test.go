@@ -335,6 +335,27 @@ func TestRelations(t *testing.T) {
 	assert.Equal(t, Restarts, Match(testPrints.OfAll(parse("b")), newLog("a A"), Options{FullHistory: true}).Relation)
 }
 
+func TestRegenerationOfAPurgedReplyIsNoSideRequest(t *testing.T) {
+	got := Match(testPrints.OfAll(parse("a A b")), newLog("a A b tool x:B c C"), Options{Record: true})
+	assert.Equal(t, Replaces, got.Relation)
+}
+
+// In Responses, the text before a call is an item of its own.
+func TestTextBeforeAnotherCallIsNoRetelling(t *testing.T) {
+	sent := parse("z Z a Other")
+	sent = append(sent, []byte(`{"type":"function_call","call_id":"d","name":"f","arguments":"{}"}`))
+	sent = append(sent, []byte(`{"type":"function_call_output","call_id":"d","output":"18"}`))
+	got := Match(testPrints.OfAll(sent), newLog("z Z a More tool A"), Options{})
+	assert.Equal(t, 3, got.First)
+	assert.EqualValues(t, 4, got.Cut)
+}
+
+func TestShortenedReplyIsNotJoinedWithAPurgedAttempt(t *testing.T) {
+	log := newLog("a x:Old tool Long b B")
+	log[4].resent = testPrints.Of(parse("Lo")[0])
+	assert.Empty(t, Match(testPrints.OfAll(parse("a tool Lo b B c")), log, Options{}).Purged)
+}
+
 // TestVersionsIdentifyCopies resends a history, and then a request that has lost its positions.
 func TestVersionsIdentifyCopies(t *testing.T) {
 	for _, c := range []struct {
