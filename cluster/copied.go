@@ -26,6 +26,9 @@ func (d *discovery) checkCopy(m *member) error {
 	if own == nil || own.Addr == "" || own.Addr == d.opt.Advertise || !others {
 		return nil
 	}
+	// The other process may have a certificate for a seed's name only (seedNames), and no round has
+	// resolved the seeds yet.
+	resolveSeeds(d.ctx, d.opt.Seeds, d.opt.Resolve)
 	q := d.question()
 	ctx, cancel := context.WithTimeout(d.ctx, askWait)
 	defer cancel()
