@@ -46,6 +46,9 @@ func (c *chat) addNote() {
 	c.log("the back end adds %s as %s", m, role)
 	c.world.OK("POST", testnode.ContextPath(c.thread)+"/messages", doc{"message": doc{"role": role, "content": c.textOf(m)}})
 	c.notes[m] = c.tab[len(c.tab)-1].reply
+	if c.endsWithSide {
+		c.situations |= noteAfterSide
+	}
 }
 
 // having returns the messages that have a mark.
@@ -136,4 +139,9 @@ func (c *chat) summarize() {
 	c.log("the back end summarizes through %s as %s", through, m)
 	c.covered[m] = marksIn(testnode.JSON(live[:last+1]))
 	c.newestSummary = m
+	// The next request may change the newest exchange, which withdraws the summary.
+	newest := c.tab[len(c.tab)-1]
+	if through == newest.reply && (newest.omitted || newest.cutShort || c.has(addsRetrieved)) {
+		c.newestSummary = ""
+	}
 }

@@ -24,7 +24,8 @@ const (
 
 // exchange is a question and its answer. Tabs share exchanges, so a change makes a copy.
 type exchange struct {
-	lasting   mark // a system message before the question
+	prompt    string // of its requests
+	lasting   mark   // a system message before the question
 	question  mark
 	file      mark
 	steps     []message

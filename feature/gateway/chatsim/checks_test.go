@@ -69,6 +69,7 @@ func (c *chat) fail(broken check, detail any) {
 
 // checkSide judges a side request.
 func (c *chat) checkSide(out outcome) {
+	c.noteSide(out)
 	if out.status != http.StatusOK {
 		c.fail(badStatus, out.status)
 	}
@@ -113,6 +114,7 @@ func (c *chat) noteThread(id string) {
 		c.stay = 0
 	}
 	c.thread = id
+	c.endsWithSide = false
 	if !slices.Contains(c.threads, id) {
 		c.threads = append(c.threads, id)
 	}

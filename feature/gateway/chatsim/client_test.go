@@ -108,6 +108,8 @@ func (c *chat) newStep() (call, result message) {
 // answer runs the requests for a question, and adds the exchange to the tab. It reports whether the
 // gateway has accepted them.
 func (c *chat) answer(e exchange) bool {
+	c.noteHistory()
+	e.prompt = c.prompt
 	opening := append(c.history(), c.input(e)...)
 	send := func(r request) bool {
 		r.prompt = c.prompt

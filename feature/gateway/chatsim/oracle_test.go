@@ -31,7 +31,9 @@ type oracle struct {
 	ignored       bool            // the newest turn did not read newestSummary
 	changes       int
 
-	failures []failure
+	endsWithSide bool // the newest request in thread is a side request
+	situations   situation
+	failures     []failure
 }
 
 func newOracle() *oracle {
@@ -83,6 +85,7 @@ func (c *chat) noteDeletion(index int) {
 	e := c.tab[index]
 	// Without the newest exchange, the next request is an edit, which every mode stores.
 	if index == len(c.tab)-1 {
+		c.noteReplacement(c.tab[index:])
 		return
 	}
 	for _, m := range e.marks() {

@@ -69,6 +69,7 @@ func (c *chat) edit() {
 
 // replaceFrom replaces the exchanges from an index on. After an error, the UI shows them again.
 func (c *chat) replaceFrom(index int, e exchange) {
+	c.noteReplacement(c.tab[index:])
 	before := c.tab
 	c.tab = c.tab[:index]
 	c.noteChange()
@@ -85,6 +86,11 @@ func (c *chat) switchTabs() {
 		return
 	}
 	c.log("the user switches tabs")
+	shared := 0
+	for shared < min(len(c.tab), len(c.otherTab)) && c.tab[shared].reply == c.otherTab[shared].reply {
+		shared++
+	}
+	c.noteReplacement(c.tab[shared:])
 	c.tab, c.otherTab = c.otherTab, c.tab
 	c.noteChange()
 	c.ask()
