@@ -102,6 +102,7 @@ func (c *chat) headers() []string {
 type outcome struct {
 	status     int
 	context    string // that has stored it
+	source     string // of the model's input, by X-Fastpaca-Read
 	isCut      bool   // the budget has cut the model's input
 	sent, read []mark
 	input      string // of the model
@@ -135,6 +136,7 @@ func (c *chat) call(r *request) outcome {
 		status:  response.StatusCode,
 		context: cmp.Or(response.Header.Get("X-Fastpaca-Context"), c.id),
 		isCut:   cmp.Or(response.Header.Get("X-Fastpaca-Truncated"), "0") != "0",
+		source:  response.Header.Get("X-Fastpaca-Read"),
 		sent:    marksIn(body),
 		input:   w.takeInput(),
 	}

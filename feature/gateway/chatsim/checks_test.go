@@ -32,6 +32,7 @@ const (
 	detailLost     check = "detail-lost" // a step, a signature, a file or a note
 	differs        check = "differs"     // with full, the live dialogue is not the user's
 
+	wrongSource     check = "wrong-source" // X-Fastpaca-Read is not true
 	recallUnused    check = "recall-unused"
 	summaryUnused   check = "summary-unused"
 	summaryWasted   check = "summary-wasted"   // bought although the newest turn has ignored the previous one
@@ -96,6 +97,7 @@ func (c *chat) checkRead(running exchange, out outcome) {
 	c.checkPurgedUnread(out)
 	c.checkNothingExtra(running, out)
 	c.checkNothingMissing(out)
+	c.checkSource(out)
 
 	c.ignored = c.newestSummary != "" && !slices.Contains(out.read, c.newestSummary)
 	if !c.expectsWindow() {
@@ -106,6 +108,16 @@ func (c *chat) checkRead(running exchange, out outcome) {
 	}
 	if c.memory == recall && !slices.Contains(out.read, recalledFact) {
 		c.fail(recallUnused, recalledFact)
+	}
+}
+
+// checkSource judges X-Fastpaca-Read by recall and summaries, which only the window has.
+func (c *chat) checkSource(out outcome) {
+	hasMemory := slices.ContainsFunc(out.read, func(m mark) bool { return m.isOneOf(summary, fact) })
+	lacksRecall := c.memory == recall && !hasMemory
+	isTrue := out.source == "window" && !lacksRecall || out.source == "request" && !hasMemory
+	if !isTrue {
+		c.fail(wrongSource, out.source)
 	}
 }
 
