@@ -185,12 +185,14 @@ func (c *chat) beforeTurn() {
 	}
 }
 
-// compact replaces all exchanges with a summary, or all but the newest.
+// compact replaces all exchanges with a summary. It may keep the newest, and then also the first.
 func (c *chat) compact() {
 	c.compaction = []message{c.say("user", c.newMark(compaction))}
 	c.compacted = len(c.tab) - c.rng.IntN(2)
 	if c.compacted == len(c.tab) {
 		c.compaction = append(c.compaction, c.say("assistant", c.newMark(compaction)))
+	} else if c.chance(2) {
+		c.compaction = append(c.resend(c.tab[0]), c.compaction...)
 	}
 	c.otherTab = nil
 	c.log("the client compacts")
