@@ -3,15 +3,19 @@ package chatsim_test
 import "slices"
 
 // situation is a set of events after which a request has more than one meaning.
-type situation uint8
+type situation uint16
 
 const (
-	quotedNoReply      situation = 1 << iota // a history has had none of the model's replies
-	changedLastReply                         // a history has ended with a reply that the client has changed
-	replacedWithPrompt                       // an edit or regeneration has had another prompt than its turn
-	replacedOlderTurn                        // an edit or regeneration has gone back beyond the newest exchange
-	sideWithoutHistory                       // the conversation's context has stored a title or a sub-agent
-	noteAfterSide                            // a note has followed a side request in the conversation's context
+	quotedNoReply       situation = 1 << iota // a history has had no reply of the model, or none after its summary
+	changedLastExchange                       // a history has ended with an exchange that the client has changed
+	replacedWithPrompt                        // an edit or regeneration has had another prompt than its turn
+	replacedOlderTurn                         // an edit or regeneration has gone back beyond the newest exchange
+	sideWithoutHistory                        // the conversation's context has stored a title or a sub-agent
+	endedCutShort                             // a history has ended with a stopped reply that lacks words
+	resentTwin                                // a history has had a question whose text the store has in another place too
+	instructedDraft                           // a side request has ended with a system message
+	sideAfterFirst                            // the conversation's context has stored a side request after its first exchange
+	noteAfterSide                             // a note has followed a side request in the conversation's context
 )
 
 func (o *oracle) met(s situation) bool { return o.situations&s != 0 }
@@ -25,10 +29,22 @@ func (c *chat) noteHistory() {
 	if !slices.ContainsFunc(sent, func(e exchange) bool { return !e.omitted }) {
 		c.situations |= quotedNoReply
 	}
-	for _, e := range sent {
+	for i, e := range sent {
+		if e.cutShort && e.reply == c.newestReply() {
+			c.situations |= endedCutShort
+		}
+		isNewest := i == len(sent)-1
+		if isNewest && e.omitted && c.has(addsRetrieved) {
+			c.situations |= changedLastExchange
+		}
+		// Such a client's question changes once it is no longer the newest, which hides its first text.
+		mayHaveTwin := c.has(addsRetrieved) && isNewest && (e.question == yes || e.regenerated)
+		if mayHaveTwin || e.question == yes && e.omitted {
+			c.situations |= resentTwin
+		}
 		isChanged := e.shortened || c.unsynced[e.reply] > 0
 		if isChanged && e.reply == c.newestReply() {
-			c.situations |= changedLastReply
+			c.situations |= changedLastExchange
 		}
 	}
 }
@@ -49,6 +65,9 @@ func (c *chat) noteSide(out outcome) {
 		return
 	}
 	c.endsWithSide = true
+	if len(c.tab) == 1 {
+		c.situations |= sideAfterFirst
+	}
 	if !slices.ContainsFunc(out.sent, func(m mark) bool { return m.kind() != side }) {
 		c.situations |= sideWithoutHistory
 	}
@@ -75,25 +94,47 @@ func (c *chat) causeOf(broken check) string {
 	return unexplained
 }
 
+// causes has the specific ones first. A fault could be fixed. An ambiguous request is also what another
+// user action would send, and a limit is a decision.
 var causes = []cause{
 	{
 		name: "changed-copy", checks: []check{readPurged, storedPurged},
-		why:     "A purged message is missed if the client changes its text, and its position is unclear too.",
-		applies: func(c *chat) bool { return c.has(joinsSteps|addsRetrieved|addsClosing|shortens) || c.hasCutShort() },
+		why:     "Limit: a purged message is missed if the client changes its text, and its position is unclear too.",
+		applies: func(c *chat) bool { return c.changesTexts() || c.has(addsClosing) },
 	},
 	{
-		name: "purged-position", checks: []check{unread, lost},
-		why:     "A changed message in the position of a purged one is taken for a copy of it.",
+		name: "purged-position", checks: []check{unread},
+		why:     "Limit: a changed message in the position of a purged one is taken for a copy of it.",
 		applies: (*chat).hasPurge,
 	},
 	{
 		name: "summary-in-record", checks: []check{summaryWasted},
-		why:     "In record, no turn reads the window. Its summaries are for other readers, and do not pause.",
+		why:     "Limit: in record, no turn reads the window. Its summaries are for other readers, and do not pause.",
 		applies: func(c *chat) bool { return c.mode == record },
 	},
 	{
+		name: "request-is-read", checks: []check{readDeleted},
+		why:     "Limit: the model reads a changed history as it is sent, also a text that the back end has deleted or edited.",
+		applies: func(c *chat) bool { return !c.expectsWindow() },
+	},
+	{
+		name: "unstored-change", checks: []check{readRejected},
+		why:     "Limit: auto stores no change to an old message, so the old text returns once the requests no longer reach back to it.",
+		applies: func(c *chat) bool { return c.mode == auto && c.revised && c.has(sendsLastTurns|compacts) },
+	},
+	{
+		name: "note-after-side", checks: []check{detailLost, forgotten},
+		why:     "Limit: a turn that replaces a side request also replaces the note that the back end has added after it.",
+		applies: func(c *chat) bool { return c.met(noteAfterSide) },
+	},
+	{
+		name:    "compaction-restarts",
+		why:     "Fault: with full, a compaction that keeps no reply is taken for a new first question, and hides the whole chat.",
+		applies: func(c *chat) bool { return c.mode == full && c.compaction != nil && c.met(quotedNoReply) },
+	},
+	{
 		name:    "no-reply",
-		why:     "Ambiguous: a request without any of the model's replies may also be new messages, or a new beginning.",
+		why:     "Ambiguous: a history that lacks its newest replies may also be new messages, or an edit of an earlier question.",
 		applies: func(c *chat) bool { return c.met(quotedNoReply) },
 	},
 	{
@@ -103,7 +144,7 @@ var causes = []cause{
 	},
 	{
 		name:    "older-turn",
-		why:     "Ambiguous: in record, an edit of an older question may be a request for a summary, so it goes to a linked context.",
+		why:     "Fault: in record, an edit of an older question goes to a linked context, whose next turns may not replace the old ones.",
 		applies: func(c *chat) bool { return c.mode == record && c.met(replacedOlderTurn) && c.hasLinkedTurn() },
 	},
 	{
@@ -112,24 +153,63 @@ var causes = []cause{
 		applies: func(c *chat) bool { return c.mode != record && c.met(sideWithoutHistory) },
 	},
 	{
-		name: "note-after-side", checks: []check{detailLost, forgotten},
-		why:     "A turn that replaces a side request also replaces the note that the back end has added after it.",
-		applies: func(c *chat) bool { return c.met(noteAfterSide) },
+		name: "hidden-twin", checks: []check{lost, unread, forgotten},
+		why:     "Fault: with full, a question is hidden if it equals another that is hidden, or that has no reply.",
+		applies: func(c *chat) bool { return c.mode == full && c.met(resentTwin) },
+	},
+	{
+		name: "draft", checks: []check{readRejected, readDeleted, forgotten, recallUnused, summaryUnused, detailLost, storedTwice},
+		why:     "Fault: the reply to a one-time system message stays, or the turn after it stores the previous exchange anew.",
+		applies: func(c *chat) bool { return c.met(instructedDraft) },
+	},
+	{
+		name: "prompt-stays", checks: []check{readOutdated, readTwice},
+		why: "Fault: a late system message stays or repeats if it opens a request, or if a message next to it is purged.",
+		applies: func(c *chat) bool {
+			return c.has(addsDocuments) || c.has(addsReminder|addsLasting) && (c.has(sendsLastTurns) || c.hasPurge())
+		},
+	},
+	{
+		name: "other-documents", checks: []check{forgotten, recallUnused, summaryUnused, differs, readDeleted},
+		why:     "Fault: a regeneration with another system message before its question reads the request.",
+		applies: func(c *chat) bool { return c.has(addsDocuments) && c.changes > 0 },
+	},
+	{
+		name:    "short-stop",
+		why:     "Fault: a stopped reply of which the client lacks the last words is taken for another reply.",
+		applies: func(c *chat) bool { return c.met(endedCutShort) },
 	},
 	{
 		name: "other-last-reply", checks: []check{detailLost, forgotten},
-		why:     "Ambiguous: a history whose last reply is changed may come from a regeneration elsewhere, so it replaces that answer.",
-		applies: func(c *chat) bool { return c.met(changedLastReply) },
+		why:     "Ambiguous: a history whose last exchange is changed may come from an edit in another tab, so it replaces that exchange.",
+		applies: func(c *chat) bool { return c.met(changedLastExchange) },
 	},
 	{
-		name: "request-is-read", checks: []check{readDeleted},
-		why:     "The model reads a changed history as it is sent, also a text that the back end has deleted or edited.",
-		applies: func(c *chat) bool { return !c.expectsWindow() },
+		name: "closing-block",
+		why:  "Fault: a closing block stays or misplaces the request if a message next to it is gone, or precedes the request.",
+		applies: func(c *chat) bool {
+			return c.has(addsClosing) && (c.hasPurge() || len(c.replaced) > 0 || c.has(sendsLastTurns))
+		},
 	},
 	{
-		name: "unstored-change", checks: []check{readRejected},
-		why:     "Only full stores a change to an old message. In auto, the old text returns once the requests no longer reach back to it.",
-		applies: func(c *chat) bool { return c.mode == auto && c.revised && c.has(sendsLastTurns|compacts) },
+		name:    "changed-twice",
+		why:     "Fault: the back end's edit or deletion is missed if the client resends another text than was stored.",
+		applies: func(c *chat) bool { return len(c.replaced) > 0 && (c.changesTexts() || c.has(dropsFiles)) },
+	},
+	{
+		name: "beside-purge", checks: []check{forgotten, recallUnused, storedRejected, storedTwice, detailLost},
+		why:     "Limit: a change next to a purged message is not stored, and the model reads the request.",
+		applies: func(c *chat) bool { return c.hasPurge() && (c.changesTexts() || c.has(dropsFiles) || c.revised) },
+	},
+	{
+		name: "beside-shortened", checks: []check{storedRejected},
+		why:     "Limit: with full, a user's change counts as a part of the compaction while the client shortens old messages.",
+		applies: func(c *chat) bool { return c.mode == full && c.has(shortens) && c.revised },
+	},
+	{
+		name:    "after-side",
+		why:     "Fault: if a side request is stored right after the first exchange, the next turn may not find that exchange.",
+		applies: func(c *chat) bool { return c.met(sideAfterFirst) },
 	},
 }
 
@@ -137,6 +217,7 @@ func (c *chat) hasLinkedTurn() bool {
 	return slices.ContainsFunc(c.threads, func(id string) bool { return id != c.id })
 }
 
-func (c *chat) hasCutShort() bool {
-	return slices.ContainsFunc(c.tab, func(e exchange) bool { return e.cutShort })
+// changesTexts reports whether the client resends other texts than the store has.
+func (c *chat) changesTexts() bool {
+	return c.has(joinsSteps|addsRetrieved|shortens) || slices.ContainsFunc(c.tab, func(e exchange) bool { return e.cutShort })
 }

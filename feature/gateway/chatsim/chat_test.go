@@ -34,6 +34,8 @@ type exchange struct {
 	omitted   bool // the client has dropped the reply, or the user has deleted it
 	cutShort  bool // the client lacks the last words of a stopped reply
 	shortened bool
+
+	regenerated bool
 }
 
 // chat is one conversation: its client, its user and its back end.

@@ -206,6 +206,9 @@ func (c *chat) afterTurn() {
 	if c.has(asksDrafts) && c.chance(3) {
 		c.log("the client requests a draft")
 		task := c.say(testnode.OneOf(c.rng, "user", "system"), c.newMark(side))
+		if task.role == "system" {
+			c.situations |= instructedDraft
+		}
 		c.sendSide(request{prompt: c.prompt, tools: c.tools, messages: append(c.history(), task)})
 	}
 	if c.has(asksBackground) {

@@ -54,7 +54,7 @@ func (c *chat) regenerate() {
 	}
 	old := c.tab[index]
 	c.log("the user regenerates %s", old.reply)
-	c.replaceFrom(index, exchange{lasting: old.lasting, question: old.question, file: old.file})
+	c.replaceFrom(index, exchange{lasting: old.lasting, question: old.question, file: old.file, regenerated: true})
 }
 
 func (c *chat) edit() {
