@@ -211,6 +211,11 @@ var causes = []cause{
 		why:     "Fault: if a side request is stored right after the first exchange, the next turn may not find that exchange.",
 		applies: func(c *chat) bool { return c.met(sideAfterFirst) },
 	},
+	{
+		name: "after-joined", checks: []check{forgotten, recallUnused, summaryUnused, readDeleted},
+		why:     "Fault: in auto, an assistant's note after a joined answer makes the model read the request.",
+		applies: func(c *chat) bool { return c.mode == auto && c.has(joinsSteps) && len(c.notes) > 0 },
+	},
 }
 
 func (c *chat) hasLinkedTurn() bool {
