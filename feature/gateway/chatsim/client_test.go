@@ -211,12 +211,15 @@ func (c *chat) afterTurn() {
 		}
 		c.sendSide(request{prompt: c.prompt, tools: c.tools, messages: append(c.history(), task)})
 	}
-	if c.has(asksBackground) {
+	// Some clients begin with these only in a long session, so the original context has none.
+	waits := c.startsLate && c.has(compacts) && c.compaction == nil
+	if c.has(asksBackground) && !waits {
 		c.log("the client extracts memories")
 		task := c.say("user", c.newMark(side))
 		c.sendSide(request{prompt: "You extract memories.", tools: c.tools, messages: append(c.history(), task)})
 	}
-	if c.has(runsSubagents) && c.chance(5) {
+	startsAtOnce := len(c.tab) == 1 && !c.startsLate
+	if c.has(runsSubagents) && (c.chance(5) || startsAtOnce) {
 		c.runSubagent()
 	}
 }

@@ -92,6 +92,8 @@ type profile struct {
 	annotates bool // the back end adds notes
 	meddles   bool // the back end edits and deletes messages
 	purges    bool
+
+	startsLate bool // with its side requests
 }
 
 // round is the number of seeds that has each kind in each mode. Three rounds have each in each protocol.
@@ -112,6 +114,7 @@ func profileOf(seed int) profile {
 		meddles:   rng.IntN(3) == 0,
 		purges:    rng.IntN(3) == 0,
 	}
+	p.startsLate = seed/round%2 == 0
 	if p.name == mixed {
 		p.habits = mixHabits(rng)
 	}
