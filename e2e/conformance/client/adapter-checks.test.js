@@ -39,6 +39,8 @@ for (const [name, call] of ENTRY_POINTS) {
     assert.equal(await warningOf(call, { ownr: owner }), `fastpaca: ${name}() has no option "ownr" here; write "owner"`);
     assert.match(await warningOf(call, { user: 'u7' }), /write "owner"/);
     assert.equal(await warningOf(call, { owner: undefined }), ''); // a guest
+    // A saver looks at its settings in each call, and not in its constructor.
+    if (name !== 'FastpacaSaver') assert.match(await warningOf(call, { context: { owner: undefined } }), /names nobody/);
     assert.match(await warningOf(call, { budget: 500 }), name === 'FastpacaSessionStore' ? /no option "budget"/ : /write "budgetTokens"/);
     assert.match(await warningOf(own => call({ client: createClient(own), apiKey: 'other' })), /ignores "apiKey"/);
   });
@@ -74,4 +76,50 @@ test('a destructive call rejects a dry run', async () => {
   ];
   for (const call of calls) await assert.rejects(call, /has sent nothing/);
   assert.deepEqual((await loadChat(id, config)).map(message => message.id), ['a', 'b']);
+});
+
+test('a save that erases honors a precondition', async () => {
+  const id = crypto.randomUUID();
+  const warnings = [];
+  const client = createClient({ ...config, onWarning: text => warnings.push(text) });
+  const save = (ids, options) => saveChat({ id, messages: ids.map(say) }, { client, ...options });
+  const stored = async () => (await loadChat(id, config)).map(message => message.id);
+  await save(['a', 'b'], { replace: true, ifVersion: 0 });
+  for (const stale of [{ ifVersion: 99 }, { ifVersion: 0 }, { if_version: 99 }, { ifMetadataVersion: 99 }]) {
+    await assert.rejects(save(['c'], { replace: true, ...stale }), { code: 'conflict' });
+  }
+  assert.deepEqual(await stored(), ['a', 'b']);
+  await save(['c', 'd'], { replace: true, ifVersion: (await client.conversation(id).info()).version });
+  assert.deepEqual(warnings, []);
+
+  await assert.rejects(save(['c'], { ifVersion: 99 }), { code: 'conflict' });
+  await save(['c', 'd', 'e'], { ifVersion: 99 }); // removes nothing
+  assert.deepEqual(await stored(), ['c', 'd', 'e']);
+  assert.match(warnings.join(), /no option "ifVersion"/);
+});
+
+test('a write between the check and the replacement fails the precondition', async () => {
+  const id = crypto.randomUUID();
+  await saveChat({ id, messages: [say('a')] }, config);
+  const chat = createClient(config).conversation(id);
+  const racing = async (url, init) => {
+    if (init.method === 'POST') await chat.upsert([say('late')]);
+    return fetch(url, init);
+  };
+  const options = { ...config, fetch: racing, replace: true, ifVersion: (await chat.info()).version };
+  await assert.rejects(saveChat({ id, messages: [say('b')] }, options), { code: 'conflict' });
+  assert.deepEqual((await loadChat(id, config)).map(message => message.id), ['a', 'late']);
+});
+
+test('a token that may only append works with an owner in the settings', async () => {
+  const client = createClient(config);
+  const { token } = await client.createToken({ owner, scopes: ['append'] });
+  const sessionId = crypto.randomUUID();
+  await client.getOrCreate(sessionId, { owner });
+  const add = options => new FastpacaSession({ ...options, sessionId, apiKey: token }).addItems([{ role: 'user', content: 'Hi' }]);
+  const warning = await warningOf(add, { context: { owner } });
+  assert.match(warning, /cannot check context.owner/);
+  assert.equal((await client.conversation(sessionId).info()).last_seq, 2);
+  // The option `owner` is never skipped.
+  await assert.rejects(add({ ...config, owner }), { code: 'forbidden' });
 });

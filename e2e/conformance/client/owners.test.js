@@ -141,17 +141,68 @@ test('a token that may only append still works', async () => {
   assert.equal((await admin.conversation(id).info()).last_seq, 2);
 });
 
+test("a browser's token starts a chat whose settings name an owner", async () => {
+  const owner = newOwner();
+  const options = { create: true, onSameId: 'skip', context: { owner } };
+  const tokenOf = async user => (await admin.createToken({ owner: user, scopes: ['view', 'send'] })).token;
+  const id = crypto.randomUUID();
+  const chat = watched({ apiKey: await tokenOf(owner) }).client.conversation(id);
+  await chat.upsert([message], options);
+  await chat.upsert([{ ...message, id: 'next' }], options);
+  const { metadata, last_seq } = await admin.conversation(id).info();
+  assert.deepEqual([metadata, last_seq], [owner, 2]);
+
+  const before = await stateOf(id);
+  const stranger = watched({ apiKey: await tokenOf(newOwner()) }).client.conversation(id);
+  await assert.rejects(stranger.upsert([{ ...message, id: 'other' }], options), { name: 'FastpacaError' });
+  assert.equal(await stateOf(id), before);
+  // An append with settings has always needed an API key to create its chat.
+  const appending = watched({ apiKey: await tokenOf(owner) }).client.conversation(crypto.randomUUID());
+  await assert.rejects(appending.append(message, { create: true, context: { owner } }), { code: 'forbidden' });
+});
+
+test('a write warns of an undefined owner in its settings', async () => {
+  for (const method of ['append', 'turn', 'upsert', 'upsertAndRead']) {
+    const { client, warnings } = watched();
+    await client.conversation(await newChat(newOwner()))[method]([message], { create: true, context: { owner: undefined } });
+    assert.equal(warnings.length, 1, method);
+    assert.match(warnings[0], /names nobody/);
+  }
+});
+
+test('a purge with an owner is repeatable', async () => {
+  const [owner, other] = [newOwner(), newOwner()];
+  const id = await newChat(owner);
+  const { client, requests } = watched();
+  const chat = client.conversation(id);
+  const { purged_at } = await chat.purge({ owner });
+  requests.length = 0;
+  assert.equal((await chat.purge({ owner })).purged_at, purged_at);
+  // A second purge could erase a chat that another user has created since the check.
+  assert.deepEqual(requests.filter(request => !request.startsWith('GET')), []);
+
+  // The id's next user keeps the chat, and the receipt of a purge in it.
+  await admin.conversation(id).upsert([message], { create: true, context: { owner: other } });
+  await admin.conversation(id).purgeMessage(message.id);
+  const before = await stateOf(id);
+  await assert.rejects(chat.purge({ owner }), { code: 'context_not_found' });
+  assert.equal(await stateOf(id), before);
+  await assert.rejects(client.conversation(crypto.randomUUID()).purge({ owner }), { code: 'context_not_found' });
+});
+
 const PREVIEWS = [true, { preview: true }, { dry: true }, { dry_run: true }, { simulate: true }, { whatIf: 1 }, { isDryRun: true }];
 const FILTER_FIELDS = [
   { updatedBefore: new Date('2020-01-01') }, { updated_before: '2020-01-01' }, { status: 'tombstoned' }, { prefix: 'other' },
-  { metadata: { pinned: false } }, { exceptMetadata: { pinned: [true] } },
+  { exceptMetadata: { pinned: [true] } },
 ];
+/** This is a field of the filter, and also a setting of new chats. */
+const METADATA = { metadata: { pinned: false } };
 const PRECONDITIONS = [{ ifVersion: 99 }, { if_version: 99 }, { ifMetadataVersion: 99 }];
 
 test('a purge by filter fails before it drops a restriction', async () => {
   const owner = newOwner();
   const { client, requests } = watched();
-  for (const options of [...PREVIEWS, ...FILTER_FIELDS, ...PRECONDITIONS, { owner: newOwner() }, { owner: 'u7' }, { owner: { user: undefined } }]) {
+  for (const options of [...PREVIEWS, ...FILTER_FIELDS, METADATA, ...PRECONDITIONS, { owner: newOwner() }, { owner: 'u7' }, { owner: { user: undefined } }]) {
     await assert.rejects(client.purgeContexts({ owner }, options), TypeError, JSON.stringify(options));
   }
   await assert.rejects(client.purgeContexts({}, { owner }), /put it in the filter/);
@@ -180,9 +231,19 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
         assert.deepEqual([error?.code, changed], ['conflict', false], JSON.stringify(options));
       }
       const version = method === 'purgeSummary' ? 2 : 1;
-      const matching = { owner: metadata, if_version: version, status: 'active', updatedBefore: '2999-01-01', metadata: { pinned: 'true' }, pageSize: 10 };
+      const matching = { owner: metadata, if_version: version, status: 'active', updatedBefore: '2999-01-01', exceptMetadata: { pinned: 'false' }, pageSize: 10 };
       const { error, changed } = await call(matching);
       assert.deepEqual([error, changed], [undefined, true]);
+    });
+
+    test(`${method} only warns of the metadata in shared settings`, async () => {
+      const owner = newOwner();
+      const call = options => attempt(kind, method, args.indexOf(HERE), owner, { ...METADATA, ...options });
+      const { error, changed, warnings } = await call({ owner });
+      assert.deepEqual([error, changed, warnings.length], [undefined, true, 1]);
+      assert.match(warnings[0], /no option "metadata"/);
+      assert.equal((await call({ owner: newOwner() })).error?.code, 'context_not_found');
+      assert.equal((await call({ ifVersion: 99 })).error?.code, 'conflict');
     });
   }
 }

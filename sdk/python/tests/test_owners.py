@@ -123,6 +123,26 @@ class Owners(unittest.IsolatedAsyncioTestCase):
         await outcome(browser.append, MESSAGE, create=True, settings={"owner": U7})
         self.assertEqual((await chat.info())["last_seq"], 2)
 
+    async def test_a_browser_token_starts_a_chat_whose_settings_name_an_owner(self) -> None:
+        token = await self.client().create_token(owner=U7, scopes=["view", "send"])
+        chat = self.client(api_key=token["token"]).context(uuid.uuid4())
+        await outcome(chat.append, MESSAGE, create=True, settings={"owner": U7})
+        info = await self.client().context(chat.id).info()
+        self.assertEqual((info["last_seq"], info["metadata"]), (1, U7))
+
+    async def test_settings_whose_owner_is_none_warn(self) -> None:
+        chat = await self.new_chat(U7)
+        self.assertEqual(await outcome(chat.turn, MESSAGE, settings={"owner": None}), "warns")
+
+    async def test_session_with_a_token_that_may_only_append(self) -> None:
+        chat = await self.new_chat(U7)
+        token = await self.client().create_token([chat.id], scopes=["append"])
+        cases = [({"context": {"owner": U7}}, "warns"), ({"owner": U7}, "forbidden")]
+        for place, expected in cases:
+            session = FastpacaSession(chat.id, self.client(api_key=token["token"]), **place)
+            self.assertEqual(await outcome(session.add_items, [ITEM]), expected)
+        self.assertEqual((await chat.info())["last_seq"], 2)
+
     async def test_session(self) -> None:
         # The hooks read through get_items, or read nothing.
         hooks = {"run_options", "window_filter", "input_filter"}

@@ -2,7 +2,7 @@
 import { Checks } from './checks.js';
 import { FastpacaClient } from './client.js';
 import type { AppendOptions, Context, WindowOptions } from './context.js';
-import { FastpacaError } from './errors.js';
+import { FastpacaError, hasCode } from './errors.js';
 import { CONFIG, type Names } from './option-names.js';
 import { Ownership, requireOwner, withOwnerFields } from './owner.js';
 import { Transport, environment, type FastpacaClientConfig } from './transport.js';
@@ -81,6 +81,17 @@ export async function mayRead(context: Context, ownership: Ownership | undefined
 /** Fails for another user's conversation. Returns the settings for a write that may create it. */
 export async function claim(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<ContextConfig | undefined> {
   if (!ownership) return config;
+  try {
+    return await createAsOwner(context, ownership, config);
+  } catch (error) {
+    if (ownership.required !== undefined || !hasCode(error, 'forbidden')) throw error;
+    // A token may write without the right to read or create. The write warns of the owner in these settings.
+    return config;
+  }
+}
+
+/** Creates the conversation unless it exists, checks its owner, and returns the settings with that owner. */
+async function createAsOwner(context: Context, ownership: Ownership, config: ContextConfig | undefined): Promise<ContextConfig> {
   const settings = withOwnerFields(config, ownership.fields);
   ownership.checkStated(await context.getOrCreate({ ...settings, owner: ownership.required }));
   return settings;
@@ -88,7 +99,7 @@ export async function claim(context: Context, ownership: Ownership | undefined, 
 
 /** Creates the conversation unless it exists. Fails for another user's. */
 export async function ensure(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<void> {
-  if (ownership) await claim(context, ownership, config);
+  if (ownership) await createAsOwner(context, ownership, config);
   else await context.getOrCreate({ ...config, owner: undefined });
 }
 

@@ -22,7 +22,8 @@ import { Chat, open, refuse, type Turn } from './ai-turn.js';
 import { detachCutOff } from './ai-unfinished.js';
 import { rejectDryRun, rejectPreview } from './checks.js';
 import { FastpacaError } from './errors.js';
-import { requireOwner, withOwnerFields } from './owner.js';
+import { requireOwner, withOwnerFields, withoutOwner } from './owner.js';
+import { preconditionsIn } from './restrictions.js';
 import type { ContextConfig, Owner } from './types.js';
 
 export type { Answer, AnswerInput, Answerer, ModelArguments } from './ai-answer.js';
@@ -89,10 +90,10 @@ const NAMES: OwnNames<AnswerOptions & Record<'limit' | 'replace' | 'seen', unkno
   limit: 1, replace: 1, seen: 1,
 };
 
-async function chatOf(method: string, id: string, options: ChatOptions, { active = false, hasReply = false } = {}): Promise<Chat> {
+async function chatOf(method: string, id: string, options: ChatOptions, { active = false, hasReply = false, honored = {} } = {}): Promise<Chat> {
   const { owner } = options;
   if (owner !== undefined) requireOwner(owner, { allowsNull: true });
-  const client = clientOf(method, options, NAMES);
+  const client = clientOf(method, options, { ...NAMES, ...honored });
   const context = await client.context(id);
   const read = () => found(context.info());
   const ownership = ownershipOf(method, client, options);
@@ -105,7 +106,7 @@ async function chatOf(method: string, id: string, options: ChatOptions, { active
 function creation(method: string, chat: Chat, options: ChatOptions): ContextConfig | undefined {
   const { context, budgetTokens } = options;
   const ownership = ownershipOf(method, chat.client, options);
-  return settingsFor(budgetTokens, ownership ? withOwnerFields(context, ownership.fields) : context);
+  return settingsFor(budgetTokens, ownership ? withOwnerFields(context, ownership.fields) : withoutOwner(context));
 }
 
 const hidesSystem = ({ owner, includeSystem }: ChatOptions): boolean => !(includeSystem ?? owner === undefined);
@@ -148,11 +149,14 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   // The list cannot have the system messages that loadChat has left out.
   const keepSystem = hidesSystem(options) && !replace && messages.every(({ role }) => role !== 'system');
   const hasReply = messages.at(-1)?.role === 'assistant';
-  const chat = await chatOf('saveChat', name, options, { hasReply });
+  const preconditions = preconditionsIn(options);
+  // Without `replace` they apply only if the save removes messages, so they still cause a warning.
+  const chat = await chatOf('saveChat', name, options, { hasReply, honored: replace ? preconditions : {} });
+  const restriction = checksOf(chat.context).restriction('saveChat', preconditions);
   // Other fields are harmless: the first argument may be a whole request, or the event of `onFinish`.
   const misplaced = ['owner', 'replace'].filter(option => option in others && !(option in options));
   for (const option of misplaced) checksOf(chat.context).warn('saveChat', `ignores "${option}" in its first argument; pass it in the second`);
-  const write = () => save(chat, messages, { config: creation('saveChat', chat, options), replace, keepSystem });
+  const write = () => save(chat, messages, { config: creation('saveChat', chat, options), replace, keepSystem, restriction });
   await (hasReply ? asBegunWork(chat.context, write) : write());
 }
 

@@ -3,7 +3,7 @@ import { Draft, type DraftOptions } from './draft.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import { follow } from './follow.js';
 import { forgetOwner, rememberOwner, writeAsOwner } from './owned-writes.js';
-import { Ownership, checkOwner, requireOwner, withOwnerFields } from './owner.js';
+import { Ownership, checkOwner, requireOwner, withOwnerFields, withoutOwner } from './owner.js';
 import type { CallOptions, OwnRequest, RequestOptions, Transport, WriteOptions } from './transport.js';
 import type {
   AppendBatchResponse,
@@ -232,14 +232,17 @@ export class Context {
     const { read, make } = preparationsOf(this, this.transport, body, options);
     const warn = this.transport.checks.warner(name);
     const ownership = Ownership.of(undefined, context, warn);
-    if (ownership) return writeAsOwner(this, { ownership, warn, read, make: create ? () => make(context) : undefined, write, writeUnchecked: write });
-    try {
-      return await write();
-    } catch (error) {
-      if (!create || !context || !hasCode(error, 'context_not_found')) throw error;
-    }
-    await make(context);
-    return write();
+    const writeUnchecked = async (): Promise<T> => {
+      try {
+        return await write();
+      } catch (error) {
+        if (!create || !context || !hasCode(error, 'context_not_found')) throw error;
+      }
+      await make(context);
+      return write();
+    };
+    if (!ownership) return writeUnchecked();
+    return writeAsOwner(this, { ownership, warn, read, make: create ? () => make(context) : undefined, write, writeUnchecked });
   }
 
   /**
@@ -514,7 +517,8 @@ export class Context {
   async purge(options: PurgeOptions = {}): Promise<Erasure> {
     const { ifVersion, ...rest } = this.transport.checks.options('purge', options);
     const restriction = this.transport.checks.restriction('purge', options);
-    if (restriction) await restriction(this);
+    // A repeated purge returns the receipt. It sends no purge, which could meet a new conversation with this id.
+    if (restriction && !(await restriction(this))) return this.erasure(rest);
     forgetOwner(this);
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
@@ -684,13 +688,6 @@ export function settingsOf(settings: ContextConfig) {
     ttl_seconds: settings.ttlSeconds,
     if_metadata_version: settings.ifMetadataVersion,
   };
-}
-
-/** `getOrCreate` accepts `owner: undefined` for a guest, which `create` would warn of. */
-function withoutOwner(settings: OwnedConfig | undefined): ContextConfig | undefined {
-  if (!settings || !Object.hasOwn(settings, 'owner')) return settings;
-  const { owner: _, ...rest } = settings;
-  return rest;
 }
 
 function nameOf(message: MessageName, id: string, seq: string): object {

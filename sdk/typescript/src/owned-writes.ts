@@ -43,17 +43,23 @@ export async function writeAsOwner<T>(context: Context, { ownership, warn, read,
   }
   let info: ContextInfo;
   try {
-    info = await read();
+    info = await readOrMake(read, make);
   } catch (error) {
-    if (hasCode(error, 'forbidden')) {
-      // The server checks the conversations of a token itself.
-      warn('cannot check context.owner, because its token may not read the conversation');
-      return writeUnchecked();
-    }
-    if (!make || !hasCode(error, 'context_not_found')) throw error;
-    info = await make();
+    if (!hasCode(error, 'forbidden')) throw error;
+    // The server checks the conversations of a token itself. A browser's token creates one only with a write.
+    warn('cannot check context.owner, because its token may not read or create the conversation');
+    return writeUnchecked();
   }
   ownership.check(info);
   rememberOwner(context, ownership.fields);
   return write();
+}
+
+async function readOrMake(read: () => Promise<ContextInfo>, make: (() => Promise<ContextInfo>) | undefined): Promise<ContextInfo> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!make || !hasCode(error, 'context_not_found')) throw error;
+    return make();
+  }
 }

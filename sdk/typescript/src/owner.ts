@@ -44,6 +44,13 @@ export function withOwnerFields(given: OwnedConfig | undefined, owner: Owner): C
   return settings;
 }
 
+/** Removes an owner that names nobody, such as a guest's, so that the next call does not warn of it. */
+export function withoutOwner(settings: OwnedConfig | undefined): ContextConfig | undefined {
+  if (!settings || !Object.hasOwn(settings, 'owner')) return settings;
+  const { owner: _, ...rest } = settings;
+  return rest;
+}
+
 export function isOwner(value: unknown): value is Owner {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length > 0;
 }
@@ -71,7 +78,8 @@ export class Ownership {
   static of(owner: Owner | undefined, settings: OwnedConfig | undefined, warn: Warn): Ownership | undefined {
     const stated = settings?.owner;
     if (isOwner(stated)) return new Ownership(owner, stated, warn);
-    if (stated !== undefined) warn("cannot check context.owner, which names nobody; pass fields, as in { user: 'u7' }");
+    // An undefined owner is usually a missing login, as in { owner: session?.owner }.
+    if ('owner' in Object(settings)) warn("cannot check context.owner, which names nobody; pass fields, as in { user: 'u7' }");
     return owner === undefined ? undefined : new Ownership(owner, undefined, warn);
   }
 

@@ -18,12 +18,14 @@ const PRECONDITIONS = new Map<string, Test>([
   ['ifmetadataversion', (info, version) => (info.metadata_version ?? 0) === version],
 ]);
 
-/** The fields of a purge's filter, except for the owner. */
+/**
+ * The fields of a purge's filter that also restrict the delete or purge of one conversation. `metadata` does not:
+ * programs share it with `getOrCreate`, where it is a setting, such as a first title.
+ */
 const FILTER_FIELDS = new Map<string, Test>([
   ['prefix', (info, prefix) => info.id.startsWith(prefix)],
   ['status', (info, status) => info.status === status],
   ['updatedbefore', (info, time) => new Date(info.updated_at) < new Date(time)],
-  ['metadata', (info, fields) => Object.entries(fields).every(([name, value]) => hasValue(info, name, value))],
   ['exceptmetadata', (info, fields) => !Object.entries(fields).some(([name, values]) => [values].flat().some(value => hasValue(info, name, value)))],
 ]);
 
@@ -62,6 +64,11 @@ export function rejectFlag(method: string, options: unknown): void {
   throw new TypeError(`${method}() has got true in place of its options, and has sent nothing; ${advice}`);
 }
 
+/** Returns the preconditions among the options, in the spelling that they have there. */
+export function preconditionsIn(options: object): Fields {
+  return Object.fromEntries(entriesOf(options).filter(([name]) => PRECONDITIONS.has(fold(name))));
+}
+
 /** Returns the owners in the options. An undefined one is a guest's. */
 function ownersIn(method: string, options: Fields | undefined): Owner[] {
   // The settings of a rewrite are those of a write, which has its own check.
@@ -77,8 +84,9 @@ function ownersIn(method: string, options: Fields | undefined): Owner[] {
 /**
  * Returns a check to run before a call erases in one conversation, or undefined if the options need none.
  * The check takes a request of its own, so a write between the two goes unnoticed.
+ * It returns false for a missing conversation if the call has a result for one, and fails otherwise.
  */
-export function restrictionOf(method: string, options: CallOptions | undefined, warn: Warn): ((context: Context) => Promise<void>) | undefined {
+export function restrictionOf(method: string, options: CallOptions | undefined, warn: Warn): ((context: Context) => Promise<boolean>) | undefined {
   const owners = ownersIn(method, options);
   const isForServer = (name: string) => VERSIONED.includes(method) && fold(name) === 'ifversion';
   const conditions = entriesOf(options).filter(([name]) => testOf(method, name) && !isForServer(name));
@@ -89,12 +97,14 @@ export function restrictionOf(method: string, options: CallOptions | undefined, 
     try {
       info = await context.info({ signal, timeoutMs, headers } as CallOptions);
     } catch (error) {
-      if (method === 'rewrite' && create && hasCode(error, 'context_not_found')) return; // there is nothing to erase
+      // A purge returns its earlier receipt, and the others create the conversation.
+      const allowsMissing = method === 'purge' || method === 'saveChat' || (method === 'rewrite' && create);
+      if (allowsMissing && hasCode(error, 'context_not_found')) return false;
       throw error;
     }
     for (const owner of owners) new Ownership(undefined, owner, warn).check(info);
     const [failed] = conditions.find(([name, value]) => !testOf(method, name)!(info, value)) ?? [];
-    if (failed === undefined) return;
+    if (failed === undefined) return true;
     const message = `${method}() has erased nothing, because the conversation does not match the option "${failed}"; leave it out to erase anyway: 409 Conflict`;
     throw new FastpacaError(message, { status: 409, code: 'conflict', details: { version: info.version } });
   };
@@ -113,7 +123,8 @@ export function rejectMisplaced(filter: Fields, options: unknown): void {
   for (const [name, value] of entriesOf(options)) {
     const problem = `purgeContexts() has no option "${name}", and has sent nothing`;
     if (PRECONDITIONS.has(fold(name))) throw new TypeError(`${problem}; pass ifVersion to the purge() of each conversation`);
-    if (!FILTER_FIELDS.has(fold(name)) || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;
+    const isFilterField = FILTER_FIELDS.has(fold(name)) || fold(name) === 'metadata';
+    if (!isFilterField || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;
     throw new TypeError(`${problem}; put it in the filter, as in purgeContexts({ ...filter, ${name} })`);
   }
 }

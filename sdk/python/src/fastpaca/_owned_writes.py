@@ -18,8 +18,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_CANNOT_READ = "cannot check the owner in the settings, because the token may not read the chat"
-
 
 async def write_with_settings(
     context: AsyncContext,
@@ -58,7 +56,7 @@ async def write_with_settings(
     except FastpacaError as error:
         if error.code != "forbidden":
             raise
-        warn(_CANNOT_READ)  # the server checks the conversations of a token itself
+        owner.warn_unchecked()  # the server checks the conversations of a token itself
         return await write_unchecked()
     owner.check(info)
     context._checked_owner = owner.fields

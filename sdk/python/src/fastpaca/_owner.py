@@ -104,6 +104,12 @@ class Ownership:
                     " gets in; add it with patch_metadata"
                 )
 
+    def warn_unchecked(self) -> None:
+        """Reports that a token's rights prevent the check."""
+        self._warn(
+            "cannot check the owner in the settings, because the token may not read the chat"
+        )
+
     def _names_another(self, info: ContextInfo) -> bool:
         present = [name for name in self._stated if info["metadata"].get(name) is not None]
         return not has_owner(info, {name: self.fields[name] for name in present})

@@ -192,6 +192,15 @@ class FastpacaSession:
         await self._configure(info)
         self._exists = True
 
+    async def _check_before_write(self) -> None:
+        """Is `_create`, but an owner in the settings does not stop a token that may only append."""
+        try:
+            await self._create()
+        except FastpacaError as error:
+            if self._owner.required or error.code != "forbidden":
+                raise
+            self._owner.warn_unchecked()
+
     def run_options(self, run_config: Any = None) -> dict[str, Any]:
         """Returns the arguments for `Runner.run`: the session, and a config with `window_filter`.
 
@@ -271,7 +280,7 @@ class FastpacaSession:
 
     async def __add_items(self, items: list[Any]) -> None:
         if self._owner and not self._exists:
-            await self._create()
+            await self._check_before_write()
         create = not self._owner and not settings_for(self.budget_tokens, self._settings)
         run = self._run
         seqs: list[int] = []
