@@ -157,7 +157,7 @@ func TestLatePromptsKeepTheWindow(t *testing.T) {
 			{name: "a prompt that the back end has edited", read: "Q1 A1 Q2 Sedited A2 Q3",
 				steps: []string{"Q1 > A1", "Q1 A1 Q2 S > A2", "S=Sedited", "Q1 A1 Q2 A2 Q3 > A3"}},
 			{name: "a lasting message that one request omits", read: "Q1 A1 Slasting Q2 A2 Q3", live: "Q1 A1 Q2 A2 Q3 A3",
-				steps: []string{"Q1 > A1", "Q1 A1 Slasting Q2 > A2", "Q1 A1 Q2 A2 Qtitle > Atitle", "Q1 A1 Slasting Q2 A2 Q3 > A3"}},
+				steps: []string{"Q1 > A1", "Q1 A1 Slasting Q2 > A2", "Q1 A1 Q2 A2 Qtitle > Atitle", "restart", "Q1 A1 Slasting Q2 A2 Q3 > A3"}},
 			{name: "a lasting message that the back end has deleted", read: "Q1 A1 Q2 A2 Q3",
 				steps: []string{"Q1 > A1", "Q1 A1 Slasting Q2 > A2", "-Slasting", "Q1 A1 Slasting Q2 A2 Q3 > A3"}},
 		})

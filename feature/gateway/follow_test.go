@@ -46,7 +46,7 @@ func TestFullFollowsTheUser(t *testing.T) {
 		{name: "a deletion after a summary", read: "Qsum A2 Q4 A4 Q5", live: "Q1 A1 Q2 A2 Q4 A4 Q5 A5",
 			steps: afterThree("Qsum A2 Q3 A3 Q4 > A4", "Qsum A2 Q4 A4 Q5 > A5")},
 		{name: "a deletion is undone", read: "Q1 A1 Q2 A2 Q3 A3 Q4 A4 Q5", live: "Q1 A1 Q3 A3 Q4 A4 Q5 A5",
-			steps: afterThree("Q1 A1 Q3 A3 Q4 > A4", "Q1 A1 Q2 A2 Q3 A3 Q4 A4 Q5 > A5")},
+			steps: afterThree("Q1 A1 Q3 A3 Q4 > A4", "restart", "Q1 A1 Q2 A2 Q3 A3 Q4 A4 Q5 > A5")},
 
 		{name: "notes of the back end", read: "Q1 A1 Anote Qnote Q3 A3 Q4",
 			steps: []string{"Q1 > A1", "+Anote", "+Qnote", "Q1 A1 Q2 > A2", "Q1 A1 Q2 A2 Q3 > A3", "Q1 A1 Q3 A3 Q4 > A4"}},
@@ -121,6 +121,20 @@ func TestFullKeepsStepsAndFiles(t *testing.T) {
 	})
 }
 
+func TestEditKeepsTheUsersText(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.each("c", func(g *rig, path, id string) {
+			s := &wordChat{rig: g, path: path, id: id, mode: "full"}
+			s.play(afterThree()...)
+			textType := map[string]string{chat: "text", messages: "text", responses: "input_text"}[path]
+			edited := doc{"role": "user", "content": []doc{{"type": textType, "text": "    total 12"}, {"type": textType, "text": "3 items"}}}
+			s.send([]doc{s.message("Q1"), s.message("A1"), edited, s.message("A2"), s.message("Q3"), s.message("A3"), s.message("Q4")}, "A4")
+			require.Equal(t, "window", s.response.Header.Get("X-Fastpaca-Read"))
+			require.JSONEq(t, testnode.JSON(edited["content"]), testnode.JSON(g.Live(id)[2]["content"]))
+		})
+	})
+}
+
 func TestEditKeepsSignedReasoning(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		s := &wordChat{rig: g, path: messages, id: "c", mode: "full"}
@@ -143,6 +157,9 @@ func TestFullStoresChangesBeforeTheCall(t *testing.T) {
 		sent = slices.Insert(sent, 2, s.message("Q2"))
 		g.Want(429, "POST", chat, doc{"model": "m", "messages": sent}, "X-Fastpaca-Context", "c", "X-Fastpaca-History", "full")
 		require.Equal(t, "Q1 Ax Q2 Q3 A3", s.live())
+		// The next record says that a turn has hidden the reply, so the user can bring it back.
+		read := s.play("Q1 Ax Q2 Q3 A3 Q4 > A4", "restart", "Q1 Ax Q2 A2 Q3 A3 Q4 A4 Q5 > A5")
+		require.Equal(t, "Q1 Ax Q2 A2 Q3 A3 Q4 A4 Q5", read)
 	})
 }
 

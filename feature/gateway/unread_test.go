@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 )
 
 func TestHeaderSaysWhatTheModelRead(t *testing.T) {
@@ -89,6 +91,10 @@ func TestConversationInALinkedContextIsShown(t *testing.T) {
 
 		send("agent", true, "CODE", "The task.")
 		require.Equal(t, hidden, thread("agent", true, "EXPLORE", nil, nothing), "a sub-agent in the first exchange")
+
+		g.Next(func(r *testnode.Reply) { r.Say(strings.Repeat("We are sorry about your order. ", 5)) })
+		send("reviewed", false, "HELP", "I want a refund.")
+		require.Equal(t, hidden, thread("reviewed", false, "REVIEW", nil, nothing), "a reviewer of the first exchange")
 
 		thread("chat", false, "SELL", nil, nothing)
 		require.Equal(t, hidden, thread("chat", false, "GRADE", nil, nothing), "a side thread of a longer chat")

@@ -112,10 +112,8 @@ func (t *start) commitAmendment(log *storedLog, a *amendment) (stored bool, err 
 	}
 	compared := t.op.View
 	var removed, replaced []uint64
-	var prints []Print
 	for _, place := range a.hidden {
 		removed = append(removed, compared.Ext.Edits.Shown(place))
-		prints = append(prints, log.Shown(place))
 	}
 	for _, c := range a.edited {
 		replaced = append(replaced, compared.Ext.Edits.Shown(c.place))
@@ -133,13 +131,11 @@ func (t *start) commitAmendment(log *storedLog, a *amendment) (stored bool, err 
 		t.op.View = compared
 		return false, nil
 	}
-	for _, print := range prints {
-		t.leader.hidden.Put(log.hiddenKey(print), true)
+	if err := t.readAmended(); err != nil {
+		return false, err
 	}
-	if a.hasDialogue && len(removed) > 0 {
-		t.leader.hidden.Put(log.identity, true)
-	}
-	return true, t.readAmended()
+	log.noteHidden(removed)
+	return true, nil
 }
 
 // readAmended reads the context after an amendment.
@@ -153,15 +149,4 @@ func (t *start) readAmended() error {
 		return store.Outcome(state.CodeNotFound)
 	}
 	return nil
-}
-
-// wasHidden reports whether the leader remembers that a turn has hidden a message with this text. Unlike
-// one that was deleted through the API, the model must read it if the client sends it again.
-func (l *storedLog) wasHidden(print Print) bool { return l.leader.hidden.Get(l.hiddenKey(print)) }
-
-// hasHidden reports whether wasHidden may be true for a question or a reply.
-func (l *storedLog) hasHidden() bool { return l.leader.hidden.Get(l.identity) }
-
-func (l *storedLog) hiddenKey(print Print) uint64 {
-	return Key([3]uint64{l.identity, print.hash, print.arguments})
 }

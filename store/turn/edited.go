@@ -97,14 +97,14 @@ func isFileNote(sent, stored []byte, files int) bool {
 // the model's earlier messages in the same answer.
 func replacement(stored, sent []byte, steps [][]byte, next uint64) []byte {
 	old := jsonscan.ParseFields(stored)
-	now := contentsOf(sent)
-	for _, step := range steps {
-		now.text = bytes.TrimSpace(bytes.TrimPrefix(now.text, contentsOf(step).text))
-	}
 	fields := jsonscan.ParseFields(sent)
 	// The stored message keeps what the client lacks, such as signed reasoning or an old file.
-	if len(now.files) == 0 && old.Get("content") != nil && old.Get("parts") == nil {
-		fields = old.Without("annotations", "audio").With("content", withText(stored, old.Get("content"), now.text))
+	if len(contentsOf(sent).files) == 0 && old.Get("content") != nil && old.Get("parts") == nil {
+		name := fields.Get("name")
+		fields = old.Without("annotations", "audio", "name").With("content", withTexts(old, textsAfter(steps, sent)))
+		if name != nil {
+			fields = fields.With("name", name)
+		}
 	}
 	// By the id, a purge of the edit finds the earlier texts.
 	id := old.Get("id")
@@ -115,27 +115,52 @@ func replacement(stored, sent []byte, steps [][]byte, next uint64) []byte {
 	return fields.Without("seq", "token_count", "inserted_at").With("id", id).With("metadata", metadata.Encode()).Encode()
 }
 
-// withText returns the content of a message with one text in the place of all that it has.
-func withText(stored, content, text []byte) []byte {
-	quoted := quote(string(text))
-	if content[0] != '[' {
-		return quoted
+// textsAfter returns the texts of a message as JSON strings, without those of the steps that it begins with.
+func textsAfter(steps [][]byte, json []byte) (texts [][]byte) {
+	whole := contentsOf(json).text
+	rest := whole
+	for _, step := range steps {
+		rest = bytes.TrimSpace(bytes.TrimPrefix(rest, contentsOf(step).text))
 	}
-	var parts [][]byte
-	placed := false
-	for _, part := range jsonscan.List(content) {
-		fields := jsonscan.ParseFields(part)
-		isText := slices.Contains(textTypes, fields.Text("type"))
-		switch {
-		case !isText:
-			parts = append(parts, part)
-		case !placed: // its citations belong to the old text
-			parts = append(parts, jsonscan.Fields{{"type", fields.Get("type")}, {"text", quoted}}.Encode())
-			placed = true
+	var m message.Message
+	if len(rest) < len(whole) || m.Read(json) != nil {
+		return [][]byte{quote(string(rest))}
+	}
+	for _, p := range m.Parts {
+		if p.Kind == message.KindText && !p.Text.None() {
+			texts = append(texts, p.Text.Of(json))
 		}
 	}
-	if !placed {
-		parts = append(parts, jsonscan.Fields{{"type", quote(textTypeOf(jsonscan.ParseFields(stored)))}, {"text", quoted}}.Encode())
+	return texts
+}
+
+// withTexts returns the content of a message with other texts, in the place of its first one.
+func withTexts(stored jsonscan.Fields, texts [][]byte) []byte {
+	content := stored.Get("content")
+	if content[0] != '[' && len(texts) == 1 {
+		return texts[0]
+	}
+	textType := textTypeOf(stored)
+	var parts [][]byte
+	at := -1
+	for _, part := range jsonscan.List(content) {
+		partType := jsonscan.ParseFields(part).Text("type")
+		switch {
+		case !slices.Contains(textTypes, partType):
+			parts = append(parts, part)
+		case at < 0:
+			at, textType = len(parts), partType
+		}
+	}
+	if at < 0 {
+		at = len(parts)
+	}
+	// The other fields of a part, such as citations, belong to the old text.
+	for i, text := range texts {
+		parts = slices.Insert(parts, at+i, jsonscan.Fields{{"type", quote(textType)}, {"text", text}}.Encode())
+	}
+	if len(parts) == 0 {
+		return quote("")
 	}
 	return jsonscan.AppendList(nil, parts)
 }

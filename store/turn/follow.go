@@ -70,11 +70,8 @@ func (f *follower) omitsOnlyNotes(match *Result) bool {
 // mayHaveChanges spares the usual request the comparison. Match has not looked at the stored messages after
 // the last resent one.
 func (t *start) mayHaveChanges(log *storedLog, match *Result) bool {
-	if match.History == Differs || match.LacksReply {
-		return true
-	}
 	// Match takes a message that a turn has hidden for one that the back end has deleted.
-	if log.hasHidden() && slices.ContainsFunc(t.inputPrints()[:match.First], log.wasHidden) {
+	if match.History == Differs || match.LacksReply || match.HasOldText {
 		return true
 	}
 	if match.Cut > 0 {

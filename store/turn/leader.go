@@ -33,7 +33,8 @@ type Leader struct {
 	responses  Memory[string]   // see NoteResponse
 	retold     Memory[bool]     // see hasRetold
 	writers    Memory[writer]   // see writerOf
-	hidden     Memory[bool]     // see wasHidden
+	hiders     Memory[writer]   // see isHiddenByTurn
+	unrecorded Memory[unrecorded]
 	churns     Memory[churn]
 	likenesses Memory[likeness] // see follower.remembering
 	forkedMs   Memory[int64]    // see IsReplying
@@ -141,8 +142,13 @@ func (t *start) run(key string) error {
 		return nil
 	}
 	t.noteUnread()
+	var hidden record.Seqs
+	if t.op.View.Ext != nil && t.out.Place == Here {
+		hidden = t.log().unrecordedSeqs()
+	}
 	err = t.selectWindow()
 	if t.out.Record != nil {
+		t.out.Record.Record.Hidden = hidden
 		t.out.Record.Record.SummaryUnused = t.summaryUnused
 		t.out.Record.Record.Prompt = t.Prompt
 	}

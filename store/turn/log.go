@@ -17,9 +17,10 @@ type storedLog struct {
 	firstKey uint64 // see firstPrintKey
 	err      error  // of the read that has failed
 
-	turn   *start              // nil if the log is read for a purge
-	known  storedPrints        // those of the turn
-	opened map[uint64][2]Print // the results of openPrint
+	turn   *start                 // nil if the log is read for a purge
+	known  storedPrints           // those of the turn
+	opened map[uint64][2]Print    // the results of openPrint
+	gone   map[[2]uint64][]uint64 // see wasHidden
 
 	// purged are the purged seqs that purgedSeqs has found so far. unread are the other seqs
 	// outside the live view that it has yet to read. Both are set once listed is.

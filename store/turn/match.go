@@ -106,6 +106,8 @@ type Result struct {
 	Unknown int
 	// LacksReply says that the client has left out a reply after its first message, perhaps only a tool step's text.
 	LacksReply bool
+	// HasOldText says that it has a message that has left the live view.
+	HasOldText bool
 	// OmittedPrompts are the places of the late system messages that it has removed, and UnstoredPrompts
 	// the resent ones without a live copy. Neither count for Differs; see prompts.go.
 	OmittedPrompts  []uint64

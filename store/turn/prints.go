@@ -34,7 +34,7 @@ func Key[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
 func Fingerprint(json []byte) Print { return fingerprint(json).withoutRecord() }
 
 func (p Print) withoutRecord() Print {
-	p.recorded, p.filtered, p.edited = false, false, false
+	p.recorded, p.hides, p.filtered, p.edited = false, false, false, false
 	return p
 }
 

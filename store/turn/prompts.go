@@ -36,9 +36,10 @@ func (m *matcher) findOmittedPrompts(j int) {
 		return
 	case j == 0:
 		from = older.at
-	case oldest.asks():
+	case oldest.asks() && older.at > 0:
 		// A client that puts prompts before its question has done so before the oldest one, too. Any
-		// other message there may be a lasting one that it has trimmed, or has sent only once.
+		// other message there may be a lasting one that it has trimmed. Those that open the context
+		// are not late: a client may send its rules only once.
 		from -= min(beforeQuestion, from)
 	}
 	for k, e := range m.stored.prompts {

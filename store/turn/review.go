@@ -146,7 +146,9 @@ func (m *matcher) judge(g gap) {
 	m.noteVersions(sent, slots)
 	for _, e := range sent {
 		switch {
-		case m.isRemoved(e), stale[e.hash]:
+		case m.isRemoved(e):
+		case stale[e.hash]:
+			m.HasOldText = true
 		case steps > 0 && e.reply && !e.step: // a chat UI's texts around tool calls
 			m.Retold = append(m.Retold, Retold{Index: e.index(), From: g.placeFrom, End: g.placeEnd})
 		default:

@@ -9,6 +9,10 @@ import (
 // The user's conversation may go on in a linked context, as after a compaction, or after a title that came
 // first. A sub-agent goes on too. The parent and the linked context each know half of the difference.
 
+// maxTitleLetters bounds a reply that may be a title. After a longer one, the context is a chat, and a thread
+// with other instructions is the application's own, which its user must not see.
+const maxTitleLetters = 120
+
 // describeParent sets Window.MayContinue for a Side request.
 func (t *start) describeParent(match *Result) {
 	if t.Thread >= Linked || t.op.View.Ext == nil {
@@ -16,11 +20,16 @@ func (t *start) describeParent(match *Result) {
 	}
 	// A sub-agent may start in an agent's first exchange, which has tools.
 	sharesNothing := match.Relation == Unrelated || match.Relation == Restarts && match.Unseen
-	t.out.MayContinue = sharesNothing && !t.openedWithTools() && isSingleExchange(t.log())
+	t.out.MayContinue = sharesNothing && !t.openedWithTools() && isSingleExchange(t.log()) && t.endsWithTitle()
 	t.eachRecord(t.out.LastSeq+1, func(_ uint64, r *record.Record) bool {
 		t.out.MayContinue = t.out.MayContinue || t.Prompt != 0 && r.Prompt == t.Prompt
 		return !t.out.MayContinue
 	})
+}
+
+func (t *start) endsWithTitle() bool {
+	stored := storedEntries(t.log())
+	return stored.get(0).letters <= maxTitleLetters
 }
 
 // describeThread sets Window.Resumed for a turn of a linked context.

@@ -23,17 +23,19 @@ const (
 
 // writerOf returns the writer of the message with a seq.
 func (l *storedLog) writerOf(seq uint64) writer {
-	key := func(seq uint64) uint64 { return Key([2]uint64{l.firstPrintKey(), seq}) }
-	if known := l.leader.writers.Get(key(seq)); known != unknownWriter {
+	if known := l.leader.writers.Get(l.seqKey(seq)); known != unknownWriter {
 		return known
 	}
 	found, last := l.searchRecord(seq)
 	// Each message of an imported history would search the same write again.
 	for ; found != unknownWriter && seq <= last; seq++ {
-		l.leader.writers.Put(key(seq), found)
+		l.leader.writers.Put(l.seqKey(seq), found)
 	}
 	return found
 }
+
+// seqKey is the key of a fact about the message with a seq.
+func (l *storedLog) seqKey(seq uint64) uint64 { return Key([2]uint64{l.firstPrintKey(), seq}) }
 
 // searchRecord reads the rest of the write that has a seq. The result holds up to the seq last.
 func (l *storedLog) searchRecord(seq uint64) (found writer, last uint64) {

@@ -52,6 +52,8 @@ type Record struct {
 	// LeftOut has the other messages, by reason. To keep it short, a range may span messages that
 	// are in Sent, or had been replaced.
 	LeftOut map[string]Seqs `json:"left_out,omitempty"`
+	// Hidden are the messages that were hidden because this request, or a failed one before it, omitted them.
+	Hidden Seqs `json:"hidden,omitempty"`
 	// Summary is the last seq that the summary in the request stands for.
 	Summary uint64 `json:"summary,omitempty"`
 	// SummaryUnused says that the client has changed its history, so the model has read that instead of a
@@ -95,6 +97,15 @@ func union(ranges [][2]uint64) Seqs {
 		s = s.add(r[0], r[1])
 	}
 	return s
+}
+
+// With returns the union of s and some seqs.
+func (s Seqs) With(seqs []uint64) Seqs {
+	ranges := slices.Clone(s)
+	for _, seq := range seqs {
+		ranges = append(ranges, [2]uint64{seq, seq})
+	}
+	return union(ranges)
 }
 
 // Has reports whether seq is in one of the ranges.

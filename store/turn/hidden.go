@@ -1,0 +1,91 @@
+package turn
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// A side request or a stale tab may omit a message that the next request has again. No command puts a hidden
+// message back in its place, so the model must then read the request. But it must not read a resent message
+// that the back end has deleted. The live view does not tell these apart, so the record of a turn lists
+// what turns have hidden since the one before.
+
+// maxRecordedHidden bounds the ranges of Record.Hidden. The leader's memory has the older ones.
+const maxRecordedHidden = 256
+
+// unrecorded are the hidden seqs that no record has yet, as after a failed call.
+type unrecorded struct {
+	seqs record.Seqs
+	// lastSeq is the end of the log when the newest of them was hidden.
+	lastSeq uint64
+}
+
+// noteHidden follows the command that has hidden these seqs.
+func (l *storedLog) noteHidden(seqs []uint64) {
+	if len(seqs) == 0 {
+		return
+	}
+	for _, seq := range seqs {
+		l.leader.hiders.Put(l.seqKey(seq), gatewayWriter)
+	}
+	all := l.unrecordedSeqs().With(seqs)
+	all = slices.Clone(all[max(len(all)-maxRecordedHidden, 0):])
+	l.leader.unrecorded.Put(l.identity, unrecorded{seqs: all, lastSeq: l.Last()})
+}
+
+// unrecordedSeqs returns Record.Hidden for the next turn.
+func (l *storedLog) unrecordedSeqs() record.Seqs {
+	pending := l.leader.unrecorded.Get(l.identity)
+	if pending.seqs == nil {
+		return nil
+	}
+	for seq := pending.lastSeq + 1; seq <= min(l.Last(), pending.lastSeq+MaxCompared); seq++ {
+		if l.print(seq).hides {
+			l.leader.unrecorded.Put(l.identity, unrecorded{})
+			return nil
+		}
+	}
+	return pending.seqs
+}
+
+// wasHidden reports whether a turn has hidden a message with this text.
+func (l *storedLog) wasHidden(print Print) bool {
+	if l.gone == nil {
+		l.gone = map[[2]uint64][]uint64{}
+		oldest := l.Last() - min(l.Last(), MaxCompared) + 1
+		for _, r := range l.op.View.Ext.Edits.Gone() {
+			for seq := max(r.From, oldest); seq <= r.To; seq++ {
+				text := textOf(l.print(seq))
+				l.gone[text] = append(l.gone[text], seq)
+			}
+		}
+	}
+	return slices.ContainsFunc(l.gone[textOf(print)], l.isHiddenByTurn)
+}
+
+// isHiddenByTurn is wasHidden for a message that has left the live view.
+func (l *storedLog) isHiddenByTurn(seq uint64) bool {
+	hider := l.leader.hiders.Get(l.seqKey(seq))
+	if hider != unknownWriter {
+		return hider == gatewayWriter
+	}
+	hider = backEndWriter
+	for later := seq + 1; later <= l.Last() && hider == backEndWriter; later++ {
+		if !l.print(later).hides {
+			continue
+		}
+		json, ok := l.history.Lookup(later)
+		if !ok {
+			return false
+		}
+		r := record.Of(json)
+		if r != nil && r.Seq == later && r.Hidden.Has(seq) {
+			hider = gatewayWriter
+		}
+	}
+	if l.err == nil {
+		l.leader.hiders.Put(l.seqKey(seq), hider)
+	}
+	return hider == gatewayWriter
+}
