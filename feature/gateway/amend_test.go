@@ -152,6 +152,7 @@ func TestLatePromptsKeepTheWindow(t *testing.T) {
 				}},
 			{name: "a note before an edited question", read: "Q1 A1 Snote Qx Sx",
 				steps: []string{"Q1 > A1", "+Snote", "Q1 A1 S2 Q2 > A2", "Q1 A1 Qx Sx > Ax"}},
+			{name: "a draft of the user's message", read: "Q1 A1 Q2", steps: []string{"Q1 > A1", "Q1 A1 Sdraft > Adraft", "Q1 A1 Q2 > A2"}},
 			{name: "an instruction for one turn", read: "Q1 A1 Q2 A2 Q3",
 				steps: []string{"Q1 > A1", "Q1 A1 Q2 Sonce > A2", "restart", "Q1 A1 Q2 A2 Q3 > A3"}},
 			{name: "a prompt that the back end has edited", read: "Q1 A1 Q2 Sedited A2 Q3",

@@ -39,6 +39,8 @@ func TestFullFollowsTheUser(t *testing.T) {
 		{name: "a missing beginning", read: "Q1 A1 Q2 A2 Q3 A3 Q4", steps: afterThree("Q3 A3 Q4 > A4")},
 		{name: "a summary at the start", read: "Qsum Aok Q2 A2 Q3 A3 Q4", live: "Q1 A1 Q2 A2 Q3 A3 Q4 A4",
 			steps: afterThree("Qsum Aok Q2 A2 Q3 A3 Q4 > A4")},
+		{name: "a summary of everything", read: "Qsum Aok Q4", live: "Q1 A1 Q2 A2 Q3 A3 Qsum Aok Q4 A4",
+			steps: afterThree("Qsum Aok Q4 > A4")},
 		{name: "a summary in the middle", read: "Q1 Qsum Q3 A3 Q4", live: "Q1 A1 Q2 A2 Q3 A3 Q4 A4",
 			steps: afterThree("Q1 Qsum Q3 A3 Q4 > A4")},
 		{name: "a summary after kept questions", read: "Q1 Q2 Qsum Q4 A4 Q5", live: "Q1 A1 Q2 A2 Q3 A3 Q4 A4 Q5 A5",

@@ -33,6 +33,7 @@ func (t *start) amend(match *Result) error {
 	var a amendment
 	followed := t.followHistory(log, match, &a)
 	t.hidePrompts(log, match, &a)
+	t.hideDraft(log, match, &a)
 	t.keepNotes(log)
 	// Only a side request or another tab has omitted this prompt. No command puts it back in its place.
 	promptReturns := slices.ContainsFunc(match.UnstoredPrompts, log.wasHidden)
@@ -72,6 +73,29 @@ func (t *start) hidePrompts(log *storedLog, match *Result, a *amendment) {
 		if place > claimed { // otherwise the summary that is being written would be discarded
 			a.hidden = append(a.hidden, place)
 		}
+	}
+}
+
+// hideDraft adds the newest reply to a if the request omits it, and its only input was a prompt that a
+// hides. A chat UI gets a draft of the user's next message that way.
+func (t *start) hideDraft(log *storedLog, match *Result, a *amendment) {
+	if len(a.hidden) == 0 || match.First == 0 || t.out.Cut > 0 || t.out.Overlapped || a.hasDialogue {
+		return
+	}
+	prompt := slices.Max(a.hidden)
+	var reply []uint64
+	for place := t.out.Anchor; place > prompt; place = log.Down(place - 1) {
+		shown := log.Shown(place)
+		isText := shown.reply && !shown.step || shown.empty
+		if !isText || log.writerOf(place) != gatewayWriter {
+			return
+		}
+		reply = append(reply, place)
+	}
+	// The history must end with the reply before that prompt, and not with both joined.
+	before := log.Down(prompt - 1)
+	if before > 0 && log.Shown(before).reply && log.Shown(before).hash == t.inputPrints()[match.First-1].hash {
+		a.hidden = append(a.hidden, reply...)
 	}
 }
 

@@ -83,7 +83,7 @@ func findChanges(request []Print, log Log, match *Result, ignoresEnd bool, in in
 
 	var older resentMessage
 	next := 0 // the first sent message after older
-	for _, p := range pairUp(hashesOf(sent), d.formsOf(stored)) {
+	for _, p := range withRepeats(pairUp(hashesOf(sent), d.formsOf(stored)), sent, stored) {
 		newer := resentMessage{stored: stored[p.slot], sent: sent[p.sent]}
 		d.judgeInterval(interval{sent: sent[next:p.sent], older: older, newer: newer})
 		// The client has repaired the arguments of a call.
@@ -97,6 +97,30 @@ func findChanges(request []Print, log Log, match *Result, ignoresEnd bool, in in
 	last := resentMessage{stored: entry{at: end}, sent: entry{at: uint64(match.First) + 1}}
 	d.judgeInterval(interval{sent: sent[next:], older: older, newer: last})
 	return d.changes
+}
+
+// withRepeats adds the pairs of the messages between two pairs that have neither a unique text nor an equal
+// neighbor, such as "yes" "yes" without their replies. All of them must be stored there, in their order.
+func withRepeats(pairs []pair, sent, stored []entry) (all []pair) {
+	for n, older := range pairs {
+		all = append(all, older)
+		newer := pair{len(sent), len(stored)}
+		if n+1 < len(pairs) {
+			newer = pairs[n+1]
+		}
+		before := len(all)
+		i := older.sent + 1
+		for slot := older.slot + 1; slot < newer.slot && i < newer.sent; slot++ {
+			if stored[slot].hash == sent[i].hash {
+				all = append(all, pair{i, slot})
+				i++
+			}
+		}
+		if i < newer.sent {
+			all = all[:before]
+		}
+	}
+	return all
 }
 
 func oldestFirst(l *entries, keep func(entry) bool) (kept []entry) {
@@ -217,15 +241,21 @@ func (d *differ) withoutOldTexts(s *interval, gone map[[2]uint64]bool) (rest []e
 			former, _ := d.log.Former(stored.at)
 			return sameKind(stored) && !former.IsBlank()
 		}
-		switch {
-		case gone[textOf(e.Print)]:
-		case !d.isFormerEdit(e.hash), slices.ContainsFunc(s.stored, isEdit): // the user may undo an edit
+		// A regeneration may have stored the same question again, with other retrieved text.
+		hasItsText := func(stored entry) bool {
+			isTurns := stored.asks() && e.asks() && !isBackEndsEdit(stored) && d.writerOf(stored.at) == gatewayWriter
+			return isTurns && d.compare(stored.at, e.index()) == partOfText
+		}
+		isOld := gone[textOf(e.Print)] && !slices.ContainsFunc(s.stored, hasItsText)
+		// The user may undo an edit of their own.
+		wasEdit := d.isFormerEdit(e.hash) && !slices.ContainsFunc(s.stored, isEdit)
+		if !isOld && !wasEdit {
 			rest = append(rest, e)
 			continue
-		default:
-			if i := slices.IndexFunc(s.stored, isBackEndsEdit); i >= 0 {
-				s.stored = slices.Delete(s.stored, i, i+1)
-			}
+		}
+		replacement := slices.IndexFunc(s.stored, isBackEndsEdit)
+		if wasEdit && replacement >= 0 {
+			s.stored = slices.Delete(s.stored, replacement, replacement+1)
 		}
 		d.returns = d.returns || d.wasHidden(e.Print)
 	}

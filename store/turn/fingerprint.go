@@ -45,6 +45,7 @@ type Print struct {
 	letters   uint32
 	mixed     bool // it is a reply with more than texts, calls and reasoning
 	recorded  bool // it is a reply with the record of a turn
+	stopped   bool // that record says that the client has stopped the reply
 	hides     bool // that record may have the field Hidden
 	reply     bool // the model has written it
 	step      bool // it has a tool call or result
@@ -106,6 +107,7 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	if print.reply {
 		print.hash |= 1
 		print.recorded = bytes.Contains(json, []byte(`"`+record.Key+`":`))
+		print.stopped = print.recorded && bytes.Contains(json, []byte(`"finish":"`+record.Stopped+`"`))
 		print.hides = print.recorded && bytes.Contains(json, []byte(`"hidden":[[`))
 		print.filtered = print.recorded && isFiltered(json)
 		print.mixed = f.hasOtherParts

@@ -118,10 +118,10 @@ func (m *matcher) mayQuotePurged(sent []entry) bool {
 }
 
 // replaceBranch fills the result for a history with another first question. It reports false if there
-// is no reply to replace.
+// is no reply to replace, or if that history is a summary.
 func (m *matcher) replaceBranch() bool {
 	shared := m.findSharedStart()
-	if !m.isAnsweredAfter(shared.kept) {
+	if !m.isAnsweredAfter(shared.kept) || m.isCompaction() {
 		return false
 	}
 	m.describeForeign()
@@ -129,6 +129,18 @@ func (m *matcher) replaceBranch() bool {
 	m.History = Same // after the cut, the window has the client's history
 	m.replaceAfter(shared)
 	return true
+}
+
+// isCompaction reports whether the client has written the replies of a history itself, as in "Summary: ..."
+// "Got it.". Those of another branch were stored here, or with other instructions in a linked context.
+func (m *matcher) isCompaction() bool {
+	if m.KeepsPrompt == nil || !m.KeepsPrompt() {
+		return false
+	}
+	hidden := m.hiddenBetween(0, m.log.Last()+1)
+	purged := m.rememberedAnywhere()
+	wasStored := func(e entry) bool { return hidden[e.hash] || purged[e.hash] }
+	return !purged[0] && !slices.ContainsFunc(m.sent.list[m.quoted:m.sent.count()], wasStored)
 }
 
 // replaceAfter makes the rest of the request replace the rest of the live view.

@@ -153,6 +153,9 @@ func (t *start) match() (Result, error) {
 		Record: t.Mode == Record || linked, Tools: t.Tools, Seeks: t.Thread >= Sought, Retry: out.Retry || linked, Overlapped: out.Overlapped,
 		Linked: linked, Shortened: t.Shortened, Forgotten: t.Forgotten, FullHistory: t.Mode == FullHistory && !linked,
 	}
+	if options.FullHistory {
+		options.KeepsPrompt = t.followsOwnPrompt
+	}
 	t.findMerged(log)
 	result := Match(t.inputPrints(), log, options)
 	// A guardrail and its agent both send the first question. Neither must read the other's reply.

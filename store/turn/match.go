@@ -24,6 +24,8 @@ type Options struct {
 	Record bool
 	// FullHistory says that it begins where the conversation begins; see first_question.go.
 	FullHistory bool
+	// KeepsPrompt, unless nil, reports whether it has the instructions of the newest turn.
+	KeepsPrompt func() bool
 	// Tools says that the model may call tools, so the request is no title or summary.
 	Tools bool
 	// Seeks says that nothing but its messages ties the request to this history.

@@ -58,6 +58,10 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if found {
 		return m.extend(at), true
 	}
+	at, found = m.stoppedQuestion()
+	if found {
+		return m.extend(at), true
+	}
 	allNew := point{m.sent.count(), 0}
 	if m.quotesOnlyDeclined() {
 		return allNew, true
@@ -310,4 +314,12 @@ func (m *matcher) overlap(count, skip int) int {
 		}
 	}
 	return 0
+}
+
+// stoppedQuestion finds the point for a request whose only shared exchange is the newest one, which was
+// stopped. The client may lack the last words of that reply, so its question decides.
+func (m *matcher) stoppedQuestion() (at point, found bool) {
+	reply := m.stored.firstReply(0)
+	at = point{m.sent.firstQuestion(m.quoted), m.stored.firstQuestion(reply)}
+	return at, m.stored.get(reply).stopped && m.equal(at)
 }

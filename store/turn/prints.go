@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// printSlots is the number of fingerprints that a node caches, in 48 bytes each.
+// printSlots is the number of fingerprints that a node caches, in 56 bytes each.
 const printSlots = 1 << 18
 
 // Prints caches fingerprints, so that a resent history is hashed in each turn but parsed only once.
@@ -34,7 +34,8 @@ func Key[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
 func Fingerprint(json []byte) Print { return fingerprint(json).withoutRecord() }
 
 func (p Print) withoutRecord() Print {
-	p.recorded, p.hides, p.filtered, p.edited = false, false, false, false
+	p.recorded, p.stopped, p.hides, p.filtered = false, false, false, false
+	p.edited = false
 	return p
 }
 
