@@ -11,6 +11,8 @@ var (
 	exported   = regexp.MustCompile(`(?m)^export ((?:const|class|function|async function\*?) ([A-Za-z]+))`)
 	// comment has lines of its own. Only readers and the type check need it.
 	comment = regexp.MustCompile(`(?m)^ *(?:/\*\*(?:[^*]|\*+[^*/])*\*+/|// .*)\n`)
+	// annotation is a type within a line, which only the type check needs.
+	annotation = regexp.MustCompile(`/\*\* @type \{[^*\n]*\} \*/ `)
 )
 
 // bundle returns the module with this name and all that it imports, as one script. Each module
@@ -34,6 +36,7 @@ func bundle(name string) (string, error) {
 			return err
 		}
 		module = comment.ReplaceAll(module, nil)
+		module = annotation.ReplaceAll(module, nil)
 		for _, found := range importLine.FindAllSubmatch(module, -1) {
 			if err := add(string(found[2])); err != nil {
 				return fmt.Errorf("%s imports: %w", name, err)
