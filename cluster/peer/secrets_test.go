@@ -41,8 +41,8 @@ func accepting(p *party) end {
 	}
 }
 
-// meet runs a handshake, and returns the errors of both ends and all that they sent.
-func meet(dialer, acceptor end) (dialErr, acceptErr error, wire []byte) {
+// meet runs a handshake, and returns all that both ends sent, and their errors.
+func meet(dialer, acceptor end) (wire []byte, dialErr, acceptErr error) {
 	near, far := net.Pipe()
 	var sent, returned bytes.Buffer
 	done := make(chan error)
@@ -54,7 +54,7 @@ func meet(dialer, acceptor end) (dialErr, acceptErr error, wire []byte) {
 	dialErr = dialer(&recorder{near, &sent})
 	near.Close()
 	acceptErr = <-done
-	return dialErr, acceptErr, append(sent.Bytes(), returned.Bytes()...)
+	return append(sent.Bytes(), returned.Bytes()...), dialErr, acceptErr
 }
 
 func TestNodesConnectOnlyWithACommonSecret(t *testing.T) {
@@ -64,7 +64,7 @@ func TestNodesConnectOnlyWithACommonSecret(t *testing.T) {
 		for _, acceptor := range stages {
 			common := slices.ContainsFunc(dialer, func(s string) bool { return slices.Contains(acceptor, s) })
 			for l := laneControl; l < laneLimit; l++ {
-				dialErr, acceptErr, wire := meet(dialing(partyWith(dialer...), l), accepting(partyWith(acceptor...)))
+				wire, dialErr, acceptErr := meet(dialing(partyWith(dialer...), l), accepting(partyWith(acceptor...)))
 				require.Equal(t, common, dialErr == nil, "%q dials %q: %v", dialer, acceptor, dialErr)
 				require.Equal(t, common, acceptErr == nil, "%q dials %q: %v", dialer, acceptor, acceptErr)
 				require.NotContains(t, string(wire), "the secret of")
@@ -92,12 +92,12 @@ func acceptingAsReleased(secret string) end {
 
 func TestRotationBeginsBesideAnOlderNode(t *testing.T) {
 	for _, dialer := range []*party{partyWith(oldSecret), partyWith(newSecret, oldSecret)} {
-		dialErr, acceptErr, _ := meet(dialing(dialer, laneData), acceptingAsReleased(oldSecret))
+		_, dialErr, acceptErr := meet(dialing(dialer, laneData), acceptingAsReleased(oldSecret))
 		require.NoError(t, dialErr)
 		require.NoError(t, acceptErr)
 	}
 	// Claiming to be older does not bring back a secret that the dialer has dropped.
-	dialErr, _, _ := meet(dialing(partyWith(newSecret), laneData), acceptingAsReleased(oldSecret))
+	_, dialErr, _ := meet(dialing(partyWith(newSecret), laneData), acceptingAsReleased(oldSecret))
 	require.ErrorIs(t, dialErr, errNoWelcome)
 }
 
@@ -125,7 +125,7 @@ func TestChangedHandshakeFails(t *testing.T) {
 	acceptor := accepting(partyWith(newSecret, oldSecret))
 	f := func(dialer, acceptor end) {
 		t.Helper()
-		dialErr, acceptErr, _ := meet(dialer, acceptor)
+		_, dialErr, acceptErr := meet(dialer, acceptor)
 		require.Error(t, dialErr)
 		require.ErrorIs(t, acceptErr, errSecret)
 	}
