@@ -45,10 +45,25 @@ func (s *wordChat) message(word string) doc {
 	return map[byte]func(string) doc{'Q': user, 'A': assistant, 'S': system}[word[0]](s.text(word))
 }
 
+// replyWith sets the provider's default reply, although the summarizer may be calling it.
+func (g *rig) replyWith(reply func(*testnode.Reply)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.reply == nil {
+		g.Default = func(r *testnode.Reply) {
+			g.mu.Lock()
+			current := g.reply
+			g.mu.Unlock()
+			current(r)
+		}
+	}
+	g.reply = reply
+}
+
 // send takes a turn, and returns the words that the model has read.
 func (s *wordChat) send(list []doc, reply string) (read string) {
 	s.T.Helper()
-	s.Default = func(r *testnode.Reply) {
+	s.replyWith(func(r *testnode.Reply) {
 		if r.Fields().Text("model") == "summarizer" {
 			r.Say("[[SUMMARY]]")
 			return
@@ -56,7 +71,7 @@ func (s *wordChat) send(list []doc, reply string) (read string) {
 		read = wordsIn(string(r.Raw))
 		r.ItemID = fmt.Sprint("msg_", r.Number)
 		r.Say(s.text(reply))
-	}
+	})
 	headers := append([]string{"X-Fastpaca-Context", s.id, "X-Fastpaca-History", s.mode}, s.headers...)
 	s.response = s.OK("POST", s.path, doc{"model": "m", listField(s.path): list}, headers...)
 	return read

@@ -50,7 +50,8 @@ type rig struct {
 	server *testnode.Cluster
 	// overflows counts the rejections of withGateway's models, by path and model.
 	overflows map[string]int
-	mu        *sync.Mutex // for state that the test shares with the provider
+	reply     func(*testnode.Reply) // see replyWith
+	mu        *sync.Mutex           // for state that the test shares with the provider
 }
 
 func newRig(t *testing.T, network *memnet.Network, nodes int, settings map[string]string) *rig {

@@ -129,7 +129,7 @@ var causes = []cause{
 	},
 	{
 		name:    "compaction-restarts",
-		why:     "Fault: with full, a compaction that keeps no reply is taken for a new first question, and hides the whole chat.",
+		why:     "Fault: with full, a compaction that keeps no later reply may be taken for an edit, and hides the turns that it stands for.",
 		applies: func(c *chat) bool { return c.mode == full && c.compaction != nil && c.met(quotedNoReply) },
 	},
 	{
