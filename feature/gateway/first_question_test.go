@@ -75,9 +75,8 @@ func TestOutdatedPromptsDoNotPileUp(t *testing.T) {
 				g.OK("POST", path, doc{"model": "m", listField(path): sent}, "X-Fastpaca-Context", id)
 				history = append(history, question, assistant(fmt.Sprintf("answer %d.", g.Count())))
 			}
-			// The first one opens the context, like a prompt that a client sends only once.
-			require.Equal(t, []string{"RULES 0", "RULES 4"}, regexp.MustCompile(`RULES \d`).FindAllString(g.body(), -1))
-			require.Len(t, g.Live(id), 12, "only those two stay beside the questions and replies")
+			require.Equal(t, []string{"RULES 4"}, regexp.MustCompile(`RULES \d`).FindAllString(g.body(), -1))
+			require.Len(t, g.Live(id), 11, "only the newest prompt stays beside the questions and replies")
 		}
 	})
 }

@@ -36,10 +36,9 @@ func (m *matcher) findOmittedPrompts(j int) {
 		return
 	case j == 0:
 		from = older.at
-	case oldest.asks() && older.at > 0:
+	case oldest.asks():
 		// A client that puts prompts before its question has done so before the oldest one, too. Any
-		// other message there may be a lasting one that it has trimmed. Those that open the context
-		// are not late: a client may send its rules only once.
+		// other message there may be a lasting one that it has trimmed.
 		from -= min(beforeQuestion, from)
 	}
 	for k, e := range m.stored.prompts {
@@ -55,6 +54,9 @@ func (m *matcher) findOmittedPrompts(j int) {
 			copies[e.arguments]--
 		case former.IsPrompt():
 			copies[former.arguments]--
+		case older.at == 0 && e.at < oldest.at && len(m.OmittedPrompts) == 0:
+			// It opens the context, and may be rules that the client sends only once. Only a later
+			// prompt that is omitted too shows that the client replaces them in each turn.
 		case e.at >= from:
 			m.OmittedPrompts = append(m.OmittedPrompts, e.at)
 		}

@@ -23,6 +23,7 @@ func TestOmittedPrompts(t *testing.T) {
 		{"deleted through the API", "a A -sys1 b B", "a A b B sys2 c", nil},
 		{"without a new one", "a A sys b B", "a A b B c", []uint64{3}},
 		{"before the first question", "sys0 a A", "a A sys2 b", nil},
+		{"and before the second", "sys0 sys1 a A sys2 b B", "a A b B sys3 c", []uint64{2, 5}},
 		{"an opening prompt that was sent once", "sys0 a sys1 A", "a A b sys2", []uint64{3}},
 		{"and stays after the next one is hidden", "sys0 -sys1 a A sys2 b B", "a A b B sys3 c", []uint64{5}},
 		{"after the resent messages", "a A sys1", "a A sys2 b", []uint64{3}},
