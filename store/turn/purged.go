@@ -26,11 +26,10 @@ const (
 func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state.SealedPrint) {
 	history := op.History()
 	log := l.newLog(op, &history, store.Incarnation(&op.View))
-	hasTurns := log.hasTurns()
-	if hasTurns && !l.sealer.canSeal() {
+	if !l.sealer.canSeal() && endsWithTurn(&op.View) {
 		l.warnUnsealed(op)
 	}
-	stores := l.sealer.canSeal() && op.View.Rules() >= state.RulesTally && hasTurns
+	stores := l.sealer.canSeal() && op.View.Rules() >= state.RulesTally && log.hasTurns()
 	left, bytesLeft := maxFingerprinted, maxFingerprintedBytes
 	var f fingerprinter
 	for _, r := range slices.Backward(seqs) {
@@ -54,6 +53,18 @@ func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state
 		}
 	}
 	return prints
+}
+
+// endsWithTurn is hasTurns for a warning, which is not worth a read of older messages from the disk.
+func endsWithTurn(v *state.View) bool {
+	const newest = 4 // a reply, and the back end's notes after it
+	for seq := v.Last; seq > v.Last-min(v.Last, newest); seq-- {
+		r := record.Of(messageInMemory(v, seq))
+		if r != nil && r.Source != record.SourceClient {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *Leader) warnUnsealed(op *store.Op) {
