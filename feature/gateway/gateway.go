@@ -19,6 +19,7 @@
 //	outcome.go    how a call ended, for the log   extras.go    replies as text and tool calls
 //	declined.go   turns that a provider declines
 //	text_meter.go measuring only the new text
+//	checked.go    checking only the new messages, with checked_cache.go and item_forms.go
 //	unpurged.go   compactions and counts of tokens
 //	full.go       turns in a full store
 //	keepalive.go  fillers for a silent stream
@@ -37,6 +38,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -56,6 +58,8 @@ type Config struct {
 	Log ops.LogFunc
 	// Count returns the tokens of a text.
 	Count func(text []byte) int
+	// Memory sizes the cache of checked messages.
+	Memory quota.Plan
 }
 
 // gateway serves the routes.
@@ -65,6 +69,13 @@ type gateway struct {
 	threads turn.Memory[string] // the contexts of stateless clients, by the keys of their replies
 	prints  turn.Prints
 	texts   textMeter
+	checked checkedCache
+}
+
+func newGateway(cfg Config) *gateway {
+	g := &gateway{Config: cfg}
+	g.checked.maxBytes = int(cfg.Memory.Scale(checkedCacheBytes))
+	return g
 }
 
 // contextPrefix stands before the provider's path in a base URL that names a context.
@@ -79,7 +90,7 @@ var opaquePaths = []string{
 // Routes returns the routes of the feature.
 func Routes(cfg Config) []feature.Route {
 	const response = "/v1/responses/{response_id}"
-	g := &gateway{Config: cfg}
+	g := newGateway(cfg)
 	routes := []feature.Route{
 		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.reading("messages", g.chat), Needs: feature.Write},
 		{Method: "POST", Pattern: "/v1/messages", Handler: g.reading("messages", g.messages), Needs: feature.Write, Query: []string{"beta"}},

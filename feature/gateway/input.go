@@ -30,14 +30,23 @@ const maxBareReference = 256
 // The rest is its index, so a resent history has the same bytes in each turn.
 const placeholderMark = "00000000000000000000000000000000ffffffff"
 
+// placeholderBytes is the size of the mark and the index.
+const placeholderBytes = len(placeholderMark) + 8
+
 // addedItemBytes is about what an item grows by when it is stored: its id and status.
 const addedItemBytes = 96
 
 // placeholderFor returns the unique part of the id of the item with this index.
 func placeholderFor(index int) string {
+	var room [placeholderBytes]byte
+	return string(appendPlaceholder(room[:0], index))
+}
+
+func appendPlaceholder(dst []byte, index int) []byte {
 	var encoded [4]byte
 	binary.BigEndian.PutUint32(encoded[:], uint32(index))
-	return placeholderMark + hex.EncodeToString(encoded[:])
+	dst = append(dst, placeholderMark...)
+	return hex.AppendEncode(dst, encoded[:])
 }
 
 func isPlaceholder(id string) bool { return strings.Contains(id, placeholderMark) }
@@ -73,18 +82,27 @@ func (r *request) inputItems() (stored [][]byte, err error) {
 	room := make([]byte, len(r.fields.Get("input"))+addedItemBytes*len(r.messages))
 	stored = make([][]byte, len(r.messages))
 	for i, item := range r.messages {
-		if isReference(item) {
+		checked := r.checked.at(i)
+		switch {
+		case checked != nil && checked.form >= firstRewrite:
+			item = checked.form.appendStored(room[:0], item, i)
+		case isReference(item):
 			stored[i] = item
 			r.refers = true
 			continue
-		}
-		item, err = storeItem(room[:0], item, placeholderFor(i))
-		if err != nil {
-			return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
+		default:
+			item, err = storeItem(room[:0], item, placeholderFor(i))
+			if err != nil {
+				return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
+			}
+			if checked != nil && checked.form == unknownForm {
+				checked.form = formOf(r.messages[i], item, i)
+			}
 		}
 		stored[i] = slices.Clip(item)
 		room = room[min(len(item), len(room)):]
 	}
+	r.checked.remember() // now with the forms
 	return stored, nil
 }
 

@@ -42,6 +42,7 @@ type request struct {
 	list     string   // the name of the field with the conversation
 	messages [][]byte // its elements
 	refers   bool     // inputItems has found a reference among them
+	checked  checkedList
 
 	caller   *feature.Caller
 	context  string // the id that the request names, apart from the fields of Responses
@@ -75,7 +76,7 @@ func (g *gateway) reading(list string, serve func(http.ResponseWriter, *request)
 		r.body, err = feature.ReadBody(r.Body)
 		r.Body = http.NoBody // see beginResponse
 		if err == nil && list != opaque {
-			err = r.parse(&g.Settings)
+			err = r.parse(&g.Settings, &g.checked)
 		}
 		call := &caller.ModelCall
 		call.Context, call.Model = r.context, r.model.name
@@ -105,22 +106,27 @@ func (r *request) forwarded(body [][]byte) upstream.Request {
 }
 
 // parse reads the body in one pass, and then the gateway's headers.
-func (r *request) parse(s *Settings) (err error) {
+func (r *request) parse(s *Settings, cache *checkedCache) (err error) {
 	start := jsonscan.SkipSpace(r.body, 0)
 	if start == len(r.body) || r.body[start] != '{' {
 		return feature.Reject(http.StatusBadRequest, "invalid_json", "the body must be a JSON object")
 	}
+	usesCache := len(r.body) >= minCheckedBody
 	m := jsonscan.Object(r.body, start)
 	for m.Next() {
 		name := string(jsonscan.Text(nil, m.Key()))
 		if name == r.list {
-			r.messages = nil
+			r.messages, r.checked = nil, checkedList{}
 		}
 		if name == r.list && m.Kind() == '[' {
 			all := m.Array()
-			for all.Next() {
-				r.messages = append(r.messages, all.Value())
+			if usesCache {
+				r.readResentMessages(&all, cache, s.ContextFrom)
+			} else {
+				r.readMessages(&all)
 			}
+			// A body that repeats the field must not have its rest hashed for each copy.
+			usesCache = false
 			m.LeaveArray(&all)
 		}
 		r.fields = append(r.fields, jsonscan.Field{name, m.Value()})
@@ -129,6 +135,7 @@ func (r *request) parse(s *Settings) (err error) {
 		_, _, err = jsonscan.Document(r.body)
 		return feature.Reject(http.StatusBadRequest, "invalid_json", "the body is not valid JSON: "+err.Error())
 	}
+	r.checked.remember()
 	r.model = modelKey{to: r.to, name: r.fields.Text("model"), betas: r.Header.Get("Anthropic-Beta")}
 	r.maxReply = cmp.Or(r.fields.Number("max_completion_tokens"), r.fields.Number("max_tokens"), r.fields.Number("max_output_tokens"))
 	if r.mode, err = turn.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(s.History), string(turn.Auto))); err != nil {

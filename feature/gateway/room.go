@@ -72,6 +72,7 @@ func (x *exchange) windowSent() {
 // dropRequest frees the request, except for the messages that wait for the reply.
 func (x *exchange) dropRequest() {
 	x.request.body, x.request.fields, x.request.messages = nil, nil, nil
+	x.request.checked = checkedList{}
 	kept := 0
 	if t := x.turn; t != nil && !t.stored {
 		for i, m := range t.input {

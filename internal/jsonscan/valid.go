@@ -21,6 +21,10 @@ func ValidArrayAfter(b []byte, end int) Elements {
 // end.
 func (m *Members) AssumeValid(other *Members) { m.valid = other.state == done && other.code == 0 }
 
+// AssumeSize takes the current element for a valid one of this size, without reading it. The caller
+// has checked the same bytes at the same depth before.
+func (e *Elements) AssumeSize(size int) { e.end = e.at + size }
+
 // StringEnd returns the offset after the valid string whose opening quote is b[i], or 0 if it has
 // no end.
 func StringEnd(b []byte, i int) int {

@@ -44,7 +44,7 @@ func newGatewayForks(cfg *settings, say ops.LogFunc) *family.Forks {
 
 func gatewayRoutes(cfg *settings, counter *tokenize.Counter, say ops.LogFunc) []feature.Route {
 	return gateway.Routes(gateway.Config{
-		Settings: cfg.gateway, Metrics: cfg.gatewayMetrics, Log: say, Count: counter.Count,
+		Settings: cfg.gateway, Metrics: cfg.gatewayMetrics, Log: say, Count: counter.Count, Memory: cfg.memory,
 		OpenAI: cfg.upstreams.openAI, Anthropic: cfg.upstreams.anthropic, Forks: cfg.forks, Warn: gatewayWarning(say),
 	})
 }
