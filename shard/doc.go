@@ -14,6 +14,7 @@
 //	fault.go          an entry that panics or does not return; skip.go removes it from the log
 //	snapshotter.go    snapshots, which let the log be cut and move idle contexts to the cold tier
 //	pacing.go         such work yields to requests
+//	cpu_shortage.go   without spare CPU, so do late expiries
 //	memory.go         the least recently used contexts leave memory
 //	loads.go          and return when there is room
 //	disk_health.go    how slow the disk is; in abandon.go, requests leave a slow one

@@ -85,6 +85,8 @@ func shardMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Counter("fastpaca_shard_snapshot_errors_total", "Snapshots that failed.", s.SnapshotErrors)
 	m.Gauge("fastpaca_erasure_oldest_seconds", "Age of the oldest purge or expiry whose receipt is not done; 0 if there is none.", s.OldestErasure.Seconds())
 	m.Gauge("fastpaca_erasure_deadline_seconds", "Time within which expired contexts should leave the files.", s.EraseDeadline.Seconds())
+	m.Counter("fastpaca_erasure_yielded_seconds_total", "Time for which late expiries yielded to requests, because the node was short of CPU.",
+		uint64(s.ExpiriesYielded.Seconds()))
 	m.Gauge("fastpaca_background_debt", "How far background work is behind, from 0 to 1. At 1 it no longer yields to requests.", s.Debt)
 	m.Gauge("fastpaca_shard_replay_seconds", "Time the last start took to rebuild the state.", s.Replay.Took.Seconds())
 }
