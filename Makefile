@@ -298,16 +298,16 @@ proxies: build ## Chromium behind nginx, haproxy and Caddy with the files of dep
 silence: build ## streams of the usual client libraries, over 100 s in which nobody writes
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 15m -v ./e2e/streams -silence 100s
 
-bench: build ## speed as ratios to baselines measured in the same run; writes bench/out/result.json
+bench: build ## speed as ratios to baselines measured in the same run; needs Redis, Postgres, Node.js and micromamba (PERF.md)
 	$(GO) run ./bench
 
 bench-quick: build ## the same, shorter and coarser
 	$(GO) run ./bench -quick
 
-# PEERS=-quick takes three minutes.
-bench-peers: ## turns beside Redis and Postgres, appends beside Redis and NATS; nine minutes, writes bench/out/
+# PEERS=-quick is shorter and coarser.
+bench-peers: ## appends and reads beside Redis and NATS; five minutes, writes bench/out/
 	cd bench/peers/nats && CGO_ENABLED=0 $(GO) build -o $(CURDIR)/bin/nats-server github.com/nats-io/nats-server/v2
-	$(GO) run ./bench -only turns,peers -out bench/out/peers.json $(PEERS)
+	$(GO) run ./bench -only peers -out bench/out/peers.json $(PEERS)
 PEERS ?=
 
 fuzz: ## every fuzz target in turn, FUZZTIME each

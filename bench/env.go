@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -221,6 +222,27 @@ func (b *bench) launch(data string, addr netip.AddrPort, env ...string) (*server
 	return s, nil
 }
 
+// restart stops a node gracefully, and starts it again with further settings.
+func (b *bench) restart(node *server, env ...string) error {
+	if err := node.Terminate(profileWait); err != nil {
+		return err
+	}
+	again, err := b.launch(node.data, node.Addr, slices.Concat(node.env, env)...)
+	if err != nil {
+		return err
+	}
+	node.Child, node.log = again.Child, again.log
+	return b.awaitReady(node, time.Now())
+}
+
+// withBinary runs f with another fastpaca binary.
+func (b *bench) withBinary(bin string, f func() error) error {
+	current := b.bin
+	defer func() { b.bin = current }()
+	b.bin = bin
+	return f()
+}
+
 func (b *bench) awaitReady(s *server, start time.Time) (err error) {
 	if s.took, err = s.WaitReady(b.ctx, "/health/ready", start, startTimeout); err != nil {
 		return fmt.Errorf("%w\n%s", err, tail(s.log))
@@ -347,6 +369,11 @@ func (b *bench) call(s *server, method, path string, body []byte, want int, head
 	}
 	if len(body) > 0 {
 		req.Header.Set("Content-Type", "application/json")
+	}
+	for _, setting := range s.env {
+		if key, found := strings.CutPrefix(setting, "FASTPACA_API_KEY="); found {
+			req.Header.Set("Authorization", "Bearer "+key)
+		}
 	}
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])

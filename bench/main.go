@@ -1,8 +1,8 @@
 // Command bench measures fastpaca against what the machine can do at all, in one go on one machine, and prints every
 // claim of PERF.md with its target.
 //
-//	go run ./bench                     all of it, about five minutes
-//	go run ./bench -quick              a minute; rougher, same shape
+//	go run ./bench                     all of it, about twenty minutes
+//	go run ./bench -quick              five minutes; rougher, same shape
 //	go run ./bench -only appends,lengths
 //	go run ./bench -perf all           the speed tables of PERF.md as Markdown; -list shows its sections
 //
@@ -75,6 +75,7 @@ type options struct {
 	replies  int
 	replace  replaceOptions
 	portkey  string
+	python   string
 	steady   steadyOptions
 
 	recordings string
@@ -92,6 +93,8 @@ type scenario struct {
 // scenarios in the order they run.
 func scenarios() []scenario {
 	return []scenario{
+		// It needs other programs, and comes first, so that a missing one ends the run early.
+		turnsScenario,
 		{"appends", "appends at 1, 16, 64, 256 connections against the durable floor; with a key against without", 90, 20, appends},
 		{"cluster", "the same on three nodes, round-robin over them, replicated and synced on a quorum", 75, 17, clusterAppends},
 		{"halfload", "latency of appends at half load (open loop) against a bare fdatasync and the floor", 24, 6, halfLoad},
@@ -107,7 +110,7 @@ func scenarios() []scenario {
 func optionalScenarios() []scenario {
 	return []scenario{
 		wholeScenario, firstTokenScenario, stepsScenario, recallScenario, steadyScenario, nodesScenario, overloadScenario,
-		backoffScenario, turnsScenario, peersScenario, replaceScenario, recordedScenario,
+		backoffScenario, residentScenario, peersScenario, replaceScenario, recordedScenario,
 	}
 }
 
@@ -118,7 +121,7 @@ func parseOptions(args []string) (o options, err error) {
 	fs.BoolVar(&o.strict, "strict", false, "exit with status 2 where a target is missed")
 	fs.StringVar(&o.only, "only", "", "comma-separated scenarios; default all (see -list)")
 	fs.StringVar(&o.bin, "bin", "", "measure this fastpaca binary; default: build ./cmd/fastpaca")
-	fs.StringVar(&o.previous, "previous", "", "overload, turns: also measure this `binary` of the previous release; default: it is left out")
+	fs.StringVar(&o.previous, "previous", "", "turns, overload: also measure this `binary` of the previous release; default: it is left out")
 	fs.StringVar(&o.dir, "dir", "bench/out", "where data directories go while it runs; must be on a real disk")
 	fs.StringVar(&o.out, "out", "bench/out/result.json", "machine-readable result")
 	fs.StringVar(&o.charts, "charts", "bench/out", "write charts into this `directory`")
@@ -129,6 +132,7 @@ func parseOptions(args []string) (o options, err error) {
 	fs.IntVar(&o.replies, "whole-replies", 100, "whole: replies that stream at the same time")
 	o.replace.register(fs)
 	fs.StringVar(&o.portkey, "portkey", "", "first: the program of Portkey's gateway; default: it is left out")
+	fs.StringVar(&o.python, "python", "", "turns: an interpreter with the packages of bench/apps/python/packages.txt; default: micromamba installs one")
 	o.steady.register(fs)
 	fs.StringVar(&o.recordings, "recordings", "bench/out/recordings", "recorded: the `directory` with a clone of each set, as OWNER/NAME")
 	fs.StringVar(&o.perf, "perf", "", "measure these comma-separated `sections` of PERF.md, or all, and print their tables as Markdown")

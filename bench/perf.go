@@ -22,6 +22,7 @@ type perfSection struct {
 }
 
 var perfSections = []perfSection{
+	{"turns", "A turn, from the application's side", (*perfRun).scenario, "-only turns", ""},
 	{"whole", "A whole turn", (*perfRun).scenario, "-only whole -quick", ""},
 	{"steps", "An agent's step", (*perfRun).scenario, "-only steps", ""},
 	{"recall", "Search and recall", (*perfRun).scenario, "-only recall", ""},
@@ -31,9 +32,8 @@ var perfSections = []perfSection{
 	{"archive", "An archive, expiries and a backup", (*perfRun).withoutChart,
 		"-only steady -steady-rows three,archive,expiries,backup -steady-rate 200 -steady-time 1m",
 		"-only steady -steady-rows three,archive,expiries,backup -steady-rate 200 -steady-time 20s"},
-	{"turns", "Chat turns", (*perfRun).scenario, "-only turns", ""},
 	{"nodes", "More nodes", (*perfRun).scenario, "-only nodes -quick", ""},
-	{"memory", "Past the memory limit", (*perfRun).withoutChart, "-only steady -steady-rows one,cold,visits -steady-rate 150 -steady-time 15s", ""},
+	{"memory", "Past the memory limit", (*perfRun).withoutChart, "-only steady,resident -steady-rows one,cold,visits -steady-rate 150 -steady-time 15s", ""},
 	{"gateway", "Gateway", (*perfRun).scenario, "-only gateway,first -quick", ""},
 	{"appends", "Appends and reads", (*perfRun).peers, "-only peers -quick", ""},
 	{"costs", "What a window costs", (*perfRun).scenario, "-only costs", ""},

@@ -212,7 +212,7 @@ func (t *turnBench) activeStore(start func() (*server, error)) (*store, reading,
 	how := reading{storedFormat, new(peers.WindowIDs)}
 	s, err := t.filled(start)
 	if err == nil {
-		err = (&turnRow{store: s, how: how}).prepare(t.agent)
+		err = s.holdWindows(t.agent, how)
 	}
 	if err == nil {
 		err = t.sampleWindows(s.server)

@@ -1,75 +1,95 @@
 package main
 
 import (
+	"flag"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/bench/peers"
+	"github.com/fastpaca/context-store/bench/report"
 	"github.com/fastpaca/context-store/internal/testkit/proc"
 	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/internal/testkit/testos"
 )
 
-func TestTurnsAreStored(t *testing.T) {
+// make test-deps installs neither Redis nor its Python packages. Each run of the benchmark checks the rivals' windows.
+var withRivals = flag.Bool("rivals", false, "TestApplicationsTakeTurns also runs the rows with Redis")
+
+// measureCase fails unless each message is stored exactly once.
+func TestApplicationsTakeTurns(t *testing.T) {
 	testos.NeedLinux(t)
 	suite.Need(t, suite.E2E)
 	bin, err := proc.Binary(t.TempDir()) // the fake server of the other tests has no windows
 	require.NoError(t, err)
 	b := newTestBench(t)
 	b.bin = bin
+	rows := slices.Concat(turnsGroups(false)...)
+	if !*withRivals {
+		python, err := exec.Command("sh", "../sdk/python/test-envs.sh", "path", "oldest").CombinedOutput()
+		require.NoError(t, err, "%s", python)
+		b.opt.python = strings.TrimSpace(string(python))
+		rows = slices.DeleteFunc(rows, func(r *turnsRow) bool { return r.store.server == kindRedis })
+	}
 	a, err := newAgent()
 	require.NoError(t, err)
-	tb := &turnBench{bench: b, agent: a, tokens: 8000, conversations: turnConns}
-	s, err := tb.fastpaca(func() (*server, error) { return b.startOurs("") })
+	const rounds, turns, tokens = 2, 3, 8000
+	cases := []turnsCase{{&turnBench{bench: b, agent: a, tokens: tokens, conversations: 2}, turns, turns}}
+	tb, err := newTurnsBench(b, rounds)
 	require.NoError(t, err)
-	require.InDelta(t, 30, tb.last, 15, "messages of a window")
-	before, err := b.storedSeqs(s.server, turnPrefix, turnConns)
-	require.NoError(t, err)
+	defer tb.model.Close()
+	require.NoError(t, tb.startStores(rows))
 
-	row := &turnRow{store: s, how: reading{format: otherFormat}, appends: true}
-	require.NoError(t, row.measure(a, 50*time.Millisecond))
-	got := row.rounds[0]
-	require.NoError(t, b.checkSeqs(s.server, turnPrefix, turnConns, before+2*got.Requests))
-	require.Greater(t, got.BodyBytes/got.Requests, uint64(10_000))
-
-	changes := &turnRow{store: s, how: reading{otherFormat, new(peers.WindowIDs)}, appends: true}
-	require.NoError(t, changes.measure(a, 50*time.Millisecond))
-	const unmeasured = turnConns // one turn prepares each conversation
-	turns := got.Requests + unmeasured + changes.rounds[0].Requests
-	require.NoError(t, b.checkSeqs(s.server, turnPrefix, turnConns, before+2*turns))
-	require.Less(t, changes.rounds[0].BodyBytes/changes.rounds[0].Requests, got.BodyBytes/got.Requests)
-
-	row.how.format = "unknown"
-	require.ErrorContains(t, row.measure(a, time.Millisecond), "invalid_query")
+	require.NoError(t, tb.measureGroup(rows, 1, cases))
+	for _, row := range rows {
+		cost := row.costs[0]
+		require.Equal(t, rounds*turns, cost.turns, row.name())
+		require.Positive(t, cost.application, row.name())
+		require.Positive(t, cost.store, row.name())
+		// A token has about four bytes, so each request has a window, and not only the new messages.
+		require.InEpsilon(t, 4*tokens, cost.bytes/cost.turns, 0.5, row.name())
+	}
+	require.NoError(t, checkWindows(rows, cases))
+	rowWith(rows, withGateway).costs[0].messages--
+	require.ErrorContains(t, checkWindows(rows, cases), "gateway has sent")
 }
 
-func TestPeersReturnAsManyBytesOfOldChats(t *testing.T) {
-	testos.NeedLinux(t)
+// The Go application is a module of its own, which `make lint` does not reach. Building the
+// TypeScript application checks its types, and cmd/lint/scripts lints that and the Python one.
+func TestGoApplicationIsLinted(t *testing.T) {
 	suite.Need(t, suite.E2E)
-	a, err := newAgent()
-	require.NoError(t, err)
-	a.age = oldChatSteps
-	tb := &turnBench{bench: newTestBench(t), agent: a, tokens: 8000, conversations: turnConns}
-	tb.opt.previous, err = proc.Binary(t.TempDir()) // tb.bin is the fake server, which has no windows
-	require.NoError(t, err)
-	s, err := tb.previousRelease()
-	require.NoError(t, err)
-	require.NoError(t, tb.checkSeqs(s.server, turnPrefix, turnConns, turnConns*(2*oldChatSteps-1)))
+	t.Setenv("CGO_ENABLED", "0") // as for `make lint`, whose compiled packages it shares
+	staticcheck := output("go", "tool", "-n", "staticcheck")
+	require.NotEmpty(t, staticcheck, "go tool staticcheck does not build")
+	for _, linter := range [][]string{{"go", "vet"}, {staticcheck}} {
+		cmd := exec.CommandContext(t.Context(), linter[0], append(linter[1:], ".")...)
+		cmd.Dir = "apps/go"
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s: %s", cmd, out)
+	}
+}
 
-	session, err := s.dial(0, reading{format: storedFormat})
-	require.NoError(t, err)
-	defer session.Close()
-	var ours, theirs int
-	for i := range turnConns {
-		size, err := session.Read(contextID(turnPrefix, i))
-		require.NoError(t, err)
-		ours += size
-		history, _ := a.history(i, tb.tokens)
-		for _, m := range history[len(history)-tb.last:] {
-			theirs += len(m)
+func TestTurnsShown(t *testing.T) {
+	groups := turnsGroups(true)
+	for _, rows := range groups {
+		for i, row := range rows {
+			cost := turnsCost{turns: 2, application: 4 * time.Millisecond, store: time.Duration(i+4) * time.Millisecond, bytes: 60_000}
+			row.costs = []turnsCost{cost}
 		}
 	}
-	require.InEpsilon(t, ours, theirs, 0.3)
+	tb := &turnsBench{bench: &bench{rep: &report.Report{}}}
+	tb.showTurns(groups, []turnsCase{{turnBench: &turnBench{agent: &agent{}, tokens: 8000}}})
+	for _, want := range []string{
+		"|  | 8,000 tokens |",
+		"| Go, Redis | 2.00 + 2.00 (100%) |",
+		"| Python, Fastpaca | 2.00 + 3.00 (125%) |",
+		"| Fastpaca, `messages=` | 2.00 + 4.00 (150%) |",
+		"| mean request with Redis; with Fastpaca | 30; 30 kB |",
+		"of the previous release's, 8,000 tokens | 85.7% |",
+	} {
+		require.Contains(t, tb.rep.Markdown(), want)
+	}
 }

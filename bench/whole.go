@@ -123,16 +123,7 @@ func (w *wholeBench) idleStore(start func(env string) (*server, error)) (*store,
 	}
 	// After the restart, nothing leaves memory during a round.
 	for _, node := range s.server.nodes() {
-		if err := node.Terminate(profileWait); err != nil {
-			return nil, err
-		}
-		env := append(node.env, "FASTPACA_PARK_AFTER_MS=1h", "FASTPACA_OPENAI_BASE_URL="+w.model.URL+"/v1")
-		again, err := w.launch(node.data, node.Addr, env...)
-		if err != nil {
-			return nil, err
-		}
-		node.Child, node.log = again.Child, again.log
-		if err := w.awaitReady(node, time.Now()); err != nil {
+		if err := w.restart(node, "FASTPACA_PARK_AFTER_MS=1h", "FASTPACA_OPENAI_BASE_URL="+w.model.URL+"/v1"); err != nil {
 			return nil, err
 		}
 	}

@@ -25,7 +25,8 @@ const controlTimeout = 20 * time.Second
 func RedisProgram(dir string) (string, error) {
 	program, err := testserver.Program("redis-tools", "redis-server", "redis-check-rdb")
 	if err != nil {
-		return "", fmt.Errorf("redis: %w", err)
+		// The usual advice, make test-deps, does not install Redis.
+		return "", errors.New("redis-server is not installed: run .ci/install-packages extra, or install the package redis-tools")
 	}
 	link := filepath.Join(dir, "redis-server")
 	if err := os.Symlink(program, link); err != nil && !errors.Is(err, os.ErrExist) {

@@ -168,10 +168,6 @@ type redisSession struct {
 	last int
 }
 
-// OnlyNew makes the turns of a Redis session return only the messages that they have appended, as
-// to an application that keeps its own copy of each conversation.
-const OnlyNew = 0
-
 // DialRedis returns a session that keeps a list for each conversation and reads its last messages.
 // The two commands of a turn are pipelined.
 func DialRedis(addr netip.AddrPort, last int) (Session, error) {
@@ -191,12 +187,8 @@ func (s *redisSession) Read(id string) (int, error) {
 }
 
 func (s *redisSession) Turn(id string, messages [][]byte) (int, error) {
-	last := s.last
-	if last == OnlyNew {
-		last = len(messages)
-	}
 	s.out = redisPush(s.out[:0], id, messages)
-	s.out = redisRange(s.out, id, last)
+	s.out = redisRange(s.out, id, s.last)
 	return s.exchange(2)
 }
 

@@ -50,6 +50,13 @@ func newAgentOf(texts int, packages ...string) (*agent, error) {
 	return &agent{questions: excerpts(prose.String(), 200), outputs: excerpts(code.String(), 2000), replies: excerpts(prose.String(), 1000)}, nil
 }
 
+// aged returns the same agent with old chats.
+func (a *agent) aged() *agent {
+	old := *a
+	old.age = oldChatSteps
+	return &old
+}
+
 // excerptsOf returns so many random parts of a text as JSON strings, of about mean bytes on average.
 func excerptsOf(text string, rng *rand.Rand, count, mean int) (all []string) {
 	for range count {

@@ -4,11 +4,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
-	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/peers"
-	"github.com/fastpaca/context-store/bench/report"
 )
 
 // turnConns is the number of connections. Each has its own share of the conversations.
@@ -32,17 +29,8 @@ type store struct {
 // reading says how a session reads windows.
 type reading struct {
 	format string
-	// held makes it read only what is new. Redis needs no ids for that, and leaves it empty.
+	// held makes it read only what is new.
 	held *peers.WindowIDs
-}
-
-// turnRow is one kind of request to one store.
-type turnRow struct {
-	name    string
-	store   *store
-	how     reading
-	appends bool // a whole turn, not only a read
-	rounds  []report.Round
 }
 
 // each runs f on all connections at once.
@@ -99,74 +87,12 @@ func (s *store) readAll(how reading) error {
 	})
 }
 
-// prepare brings the conversations into the state that they have after the row's own requests.
-func (r *turnRow) prepare(a *agent) error {
-	s := r.store
-	if r.how.held == nil || s.server.kind == kindRedis {
-		return nil
-	}
-	if len(r.rounds) > 0 {
-		// Other rows have appended since the last round. An application would hold those
-		// windows.
-		return s.readAll(r.how)
-	}
-	// Any node serves a read, but a turn is served by the leader, whose cache may be empty.
-	return s.eachConversation(r.how, func(i int, session peers.Session) error {
+// holdWindows takes one turn in each conversation, so that the application holds its window. A read
+// would not do: any node serves that, but a turn is served by the leader, whose cache may be empty.
+func (s *store) holdWindows(a *agent, how reading) error {
+	return s.eachConversation(how, func(i int, session peers.Session) error {
 		_, err := session.Turn(contextID(turnPrefix, i), a.step(i, s.steps[i]))
 		s.steps[i]++
 		return err
 	})
-}
-
-// measure adds a round of this duration to the row.
-func (r *turnRow) measure(a *agent, duration time.Duration) error {
-	s := r.store
-	var (
-		mu      sync.Mutex
-		latency hist.H
-		bytes   int
-		elapsed time.Duration
-	)
-	cpu := func() (d time.Duration) {
-		if s.server != nil {
-			d, _ = s.server.cpu() // a process that has ended fails the requests
-		}
-		return d
-	}
-	if err := r.prepare(a); err != nil {
-		return err
-	}
-	before := cpu()
-	err := s.each(r.how, func(conn int, session peers.Session) (err error) {
-		var mine hist.H
-		read, start := 0, time.Now()
-		for k, now := s.cursor, start; now.Sub(start) < duration && err == nil; k++ {
-			i, size := (k*turnConns+conn)%len(s.steps), 0
-			if r.appends {
-				size, err = session.Turn(contextID(turnPrefix, i), a.step(i, s.steps[i]))
-				s.steps[i]++
-			} else {
-				size, err = session.Read(contextID(turnPrefix, i))
-			}
-			took := time.Since(now)
-			mine.Record(took)
-			read, now = read+size, now.Add(took)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		latency.Add(&mine)
-		bytes, elapsed = bytes+read, max(elapsed, time.Since(start))
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	n, us := latency.Count(), func(d time.Duration) float64 { return float64(d) / 1e3 }
-	s.cursor += int(n) / turnConns
-	r.rounds = append(r.rounds, report.Round{
-		Server: r.name, Round: len(r.rounds), Conns: turnConns, Requests: n, Seconds: elapsed.Seconds(),
-		PerSecond: float64(n) / elapsed.Seconds(), BodyBytes: uint64(bytes),
-		P50: us(latency.Quantile(0.5)), P99: us(latency.Quantile(0.99)), ServerCPU: us(cpu()-before) / float64(n),
-	})
-	return nil
 }

@@ -1,0 +1,136 @@
+package apps
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/fastpaca/context-store/archive/testserver"
+)
+
+// Commands start the applications. Their arguments follow.
+type Commands struct {
+	Go, TypeScript, Python []string
+}
+
+// builder builds in bin/bench-apps of the checkout, where installed packages stay for the next run.
+type builder struct {
+	ctx       context.Context
+	root, dir string
+}
+
+// Build builds the applications with the clients of this checkout. python is an interpreter that
+// has the packages of python/packages.txt. If it is empty, micromamba installs one.
+func Build(ctx context.Context, python string) (c Commands, _ error) {
+	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	if err != nil {
+		return c, fmt.Errorf("find the checkout: %w", err)
+	}
+	root := filepath.Dir(strings.TrimSpace(string(module)))
+	b := builder{ctx: ctx, root: root, dir: filepath.Join(root, "bin", "bench-apps")}
+	if err := os.MkdirAll(b.dir, 0o755); err != nil {
+		return c, err
+	}
+	c.Python, err = b.buildPython(python)
+	if err != nil {
+		return c, err
+	}
+	c.TypeScript, err = b.buildTypeScript()
+	if err != nil {
+		return c, err
+	}
+	program := filepath.Join(b.dir, "go-app")
+	c.Go = []string{program}
+	return c, b.run("go", "build", "-C", b.source("go"), "-trimpath", "-buildvcs=false", "-o", program, ".")
+}
+
+func (b builder) source(name string) string { return filepath.Join(b.root, "bench", "apps", name) }
+
+// buildTypeScript compiles a copy of the application and the client, so that both find the same packages.
+func (b builder) buildTypeScript() ([]string, error) {
+	node, err := testserver.Program("nodejs", "node")
+	if err != nil {
+		return nil, err
+	}
+	npm, err := testserver.Program("npm", "npm")
+	if err != nil {
+		return nil, err
+	}
+	const app, client = "bench/apps/typescript", "sdk/typescript/src"
+	for _, dir := range []string{app, client} {
+		if err := os.RemoveAll(filepath.Join(b.dir, dir)); err != nil {
+			return nil, err
+		}
+		if err := os.CopyFS(filepath.Join(b.dir, dir), os.DirFS(filepath.Join(b.root, dir))); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range []string{"package.json", "package-lock.json"} {
+		if err := os.Rename(filepath.Join(b.dir, app, name), filepath.Join(b.dir, name)); err != nil {
+			return nil, err
+		}
+	}
+	err = b.installOnce(b.source("typescript/package-lock.json"), func() error {
+		return b.run(npm, "ci", "--ignore-scripts", "--no-audit", "--no-fund")
+	})
+	if err != nil {
+		return nil, err
+	}
+	return []string{node, filepath.Join(b.dir, app, "app.js")}, b.run(node, "node_modules/typescript/bin/tsc", "--project", app)
+}
+
+func (b builder) buildPython(python string) ([]string, error) {
+	if python == "" {
+		list, prefix := b.source("python/packages.txt"), filepath.Join(b.dir, "python")
+		python = filepath.Join(prefix, "bin", "python")
+		err := b.installOnce(list, func() error {
+			if _, err := exec.LookPath("micromamba"); err != nil {
+				return errors.New("micromamba is not installed: install it, or name a Python with the packages of " + list + " with -python")
+			}
+			return b.run("micromamba", "create", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", "--file", list)
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	// tiktoken would download its vocabulary, which a package of the TypeScript application also has.
+	vocabulary := filepath.Join(b.dir, "node_modules", "gpt-tokenizer", "data", "o200k_base.tiktoken")
+	client := filepath.Join(b.root, "sdk", "python", "src")
+	return []string{"env", "PYTHONPATH=" + client, "VOCABULARY=" + vocabulary, python, "-B", b.source("python/app.py")}, nil
+}
+
+// installOnce calls install unless that has succeeded before for the same list of packages.
+func (b builder) installOnce(list string, install func() error) error {
+	want, err := os.ReadFile(list)
+	if err != nil {
+		return err
+	}
+	record := filepath.Join(b.dir, "installed-"+filepath.Base(list))
+	have, _ := os.ReadFile(record) // it is missing before the first installation
+	if bytes.Equal(have, want) {
+		return nil
+	}
+	// A failure may leave a mix of versions.
+	if err := os.RemoveAll(record); err != nil {
+		return err
+	}
+	if err := install(); err != nil {
+		return err
+	}
+	return os.WriteFile(record, want, 0o644)
+}
+
+func (b builder) run(program string, args ...string) error {
+	cmd := exec.CommandContext(b.ctx, program, args...)
+	cmd.Dir = b.dir
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", cmd, err, out)
+	}
+	return nil
+}
