@@ -93,8 +93,8 @@ type scenario struct {
 // scenarios in the order they run.
 func scenarios() []scenario {
 	return []scenario{
-		// It needs other programs, and comes first, so that a missing one ends the run early.
-		turnsScenario,
+		// These two need other programs. They come first, so that a missing one ends the run early.
+		turnsScenario, productionScenario,
 		{"appends", "appends at 1, 16, 64, 256 connections against the durable floor; with a key against without", 90, 20, appends},
 		{"cluster", "the same on three nodes, round-robin over them, replicated and synced on a quorum", 75, 17, clusterAppends},
 		{"halfload", "latency of appends at half load (open loop) against a bare fdatasync and the floor", 24, 6, halfLoad},
@@ -121,7 +121,7 @@ func parseOptions(args []string) (o options, err error) {
 	fs.BoolVar(&o.strict, "strict", false, "exit with status 2 where a target is missed")
 	fs.StringVar(&o.only, "only", "", "comma-separated scenarios; default all (see -list)")
 	fs.StringVar(&o.bin, "bin", "", "measure this fastpaca binary; default: build ./cmd/fastpaca")
-	fs.StringVar(&o.previous, "previous", "", "turns, overload: also measure this `binary` of the previous release; default: it is left out")
+	fs.StringVar(&o.previous, "previous", "", "turns, production, overload: also measure this `binary` of the previous release; default: it is left out")
 	fs.StringVar(&o.dir, "dir", "bench/out", "where data directories go while it runs; must be on a real disk")
 	fs.StringVar(&o.out, "out", "bench/out/result.json", "machine-readable result")
 	fs.StringVar(&o.charts, "charts", "bench/out", "write charts into this `directory`")

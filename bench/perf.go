@@ -23,15 +23,13 @@ type perfSection struct {
 
 var perfSections = []perfSection{
 	{"turns", "A turn, from the application's side", (*perfRun).scenario, "-only turns", ""},
+	{"production", "Everything turned on", (*perfRun).scenario, "-only production", ""},
 	{"whole", "A whole turn", (*perfRun).scenario, "-only whole -quick", ""},
 	{"steps", "An agent's step", (*perfRun).scenario, "-only steps", ""},
 	{"recall", "Search and recall", (*perfRun).scenario, "-only recall", ""},
 	{"steady", "Steady load", (*perfRun).scenario,
 		"-only steady -steady-rows redis,postgres,one,three -steady-time 2m",
 		"-only steady -steady-rows redis,postgres,one,three -steady-time 30s"},
-	{"archive", "An archive, expiries and a backup", (*perfRun).withoutChart,
-		"-only steady -steady-rows three,archive,expiries,backup -steady-rate 200 -steady-time 1m",
-		"-only steady -steady-rows three,archive,expiries,backup -steady-rate 200 -steady-time 20s"},
 	{"nodes", "More nodes", (*perfRun).scenario, "-only nodes -quick", ""},
 	{"memory", "Past the memory limit", (*perfRun).withoutChart, "-only steady,resident -steady-rows one,cold,visits -steady-rate 150 -steady-time 15s", ""},
 	{"gateway", "Gateway", (*perfRun).scenario, "-only gateway,first -quick", ""},

@@ -1,18 +1,13 @@
 package main
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/jackc/pgx/v5"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/bench/peers"
@@ -21,7 +16,7 @@ import (
 
 // steadyScenario runs only where -only names it, because it needs Redis and Postgres.
 var steadyScenario = scenario{
-	"steady", "latency of turns at a fixed rate for minutes, beside Redis and Postgres; only with -only steady", 3850, 280, steady,
+	"steady", "latency of turns at a fixed rate for minutes, beside Redis and Postgres; only with -only steady", 2550, 190, steady,
 }
 
 // steadyOptions are the flags of that scenario.
@@ -32,9 +27,8 @@ type steadyOptions struct {
 }
 
 func (o *steadyOptions) register(fs *flag.FlagSet) {
-	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,archive,backup",
-		"the stores of the scenario steady; archive, expiries and backup are three nodes with that, and busy has all of it; "+
-			"cold is one node past its memory limit, and visits is cold with ten turns for each visit to a conversation")
+	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three",
+		"the stores of the scenario steady; cold is one node past its memory limit, and visits is cold with ten turns for each visit to a conversation")
 	fs.StringVar(&o.base, "steady-base", "", "also measure one node of this `binary`")
 	fs.IntVar(&o.rate, "steady-rate", 400, "turns a second")
 	fs.IntVar(&o.conversations, "steady-conversations", 2000, "conversations")
@@ -43,13 +37,9 @@ func (o *steadyOptions) register(fs *flag.FlagSet) {
 }
 
 const (
-	nameBusy     = nameCluster + ", archive, expiries, backup"
-	nameArchive  = nameCluster + ", archive"
-	nameExpiries = nameCluster + ", an expiry a second"
-	nameBackup   = nameCluster + ", one backup"
-	nameBase     = "base"
-	nameCold     = nameOurs + ", past the memory limit"
-	nameVisits   = nameCold + ", visits of ten turns"
+	nameBase   = "base"
+	nameCold   = nameOurs + ", past the memory limit"
+	nameVisits = nameCold + ", visits of ten turns"
 	// steadyConns is below the 100 connections that Postgres allows.
 	steadyConns = 64
 	settleTime  = 5 * time.Second
@@ -79,16 +69,15 @@ func steady(b *bench) error {
 	}
 	t := &turnBench{bench: b, agent: a, tokens: opt.tokens, conversations: opt.conversations}
 	stores := map[string]func() (*steadyRow, error){
-		"one": t.steadyOne, "base": t.steadyBase, "three": t.steadyThree, "busy": t.steadyBusy,
+		"one": t.steadyOne, "base": t.steadyBase, "three": t.steadyThree,
 		"redis": t.steadyRedis, "postgres": t.steadyPostgres, "cold": t.steadyCold, "visits": t.steadyVisits,
-		"archive": t.steadyArchive, "expiries": t.steadyExpiries, "backup": t.steadyBackup,
 	}
 	names := strings.Split(opt.rows, ",")
 	if opt.base != "" {
 		names = append(names, "base")
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return stores[name] == nil }); i >= 0 {
-		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, visits, three, archive, expiries, backup and busy", names[i])
+		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, visits and three", names[i])
 	}
 	var rows []*steadyRow
 	for _, name := range names {
@@ -130,60 +119,7 @@ func (t *turnBench) steadyThree() (*steadyRow, error) {
 
 func (t *turnBench) startThree() (*server, error) { return t.startCluster(t.share()) }
 
-func (t *turnBench) steadyExpiries() (*steadyRow, error) {
-	return t.steadyOurs(nameExpiries, t.startThree, t.expireEachSecond)
-}
-
-func (t *turnBench) steadyBackup() (*steadyRow, error) {
-	return t.steadyOurs(nameBackup, t.startThree, t.backUpOnce)
-}
-
-func (t *turnBench) steadyArchive() (*steadyRow, error) { return t.steadyWithArchive(nameArchive) }
-
-func (t *turnBench) steadyBusy() (*steadyRow, error) {
-	return t.steadyWithArchive(nameBusy, t.expireEachSecond, t.backUpOnce)
-}
-
-func (t *turnBench) steadyWithArchive(name string, chores ...chore) (*steadyRow, error) {
-	pg, err := testserver.StartPostgres()
-	if err != nil {
-		return nil, err
-	}
-	defer pg.Stop()
-	if err := shareMachine(t.ctx, pg.URL("postgres")); err != nil {
-		return nil, err
-	}
-	start := func() (*server, error) {
-		return t.startCluster(t.share(), "FASTPACA_ARCHIVER_ENABLED=true", "DATABASE_URL="+pg.URL("postgres"))
-	}
-	return t.steadyOurs(name, start, chores...)
-}
-
-// sharingSettings are for an archive that shares the nodes' machine, as docs/archive.md advises.
-var sharingSettings = []string{
-	"backend_flush_after = '256kB'", // else the kernel flushes hundreds of megabytes at once
-	"default_toast_compression = lz4",
-}
-
-func shareMachine(ctx context.Context, url string) error {
-	conn, err := pgx.Connect(ctx, url)
-	if err != nil {
-		return err
-	}
-	defer conn.Close(ctx)
-	for _, setting := range sharingSettings {
-		if _, err := conn.Exec(ctx, "ALTER SYSTEM SET "+setting); err != nil {
-			return err
-		}
-	}
-	_, err = conn.Exec(ctx, "SELECT pg_reload_conf()")
-	return err
-}
-
-// chore is what happens to a server beside the turns, until ctx ends.
-type chore func(ctx context.Context, s *server) error
-
-func (t *turnBench) steadyOurs(name string, start func() (*server, error), chores ...chore) (*steadyRow, error) {
+func (t *turnBench) steadyOurs(name string, start func() (*server, error)) (*steadyRow, error) {
 	s, how, err := t.activeStore(start)
 	if err != nil {
 		return nil, err
@@ -193,18 +129,8 @@ func (t *turnBench) steadyOurs(name string, start func() (*server, error), chore
 		return nil, err
 	}
 	settle()
-	ctx, stop := context.WithCancel(t.ctx)
-	defer stop()
-	var beside errgroup.Group
-	for _, c := range chores {
-		beside.Go(func() error { return c(ctx, s.server) })
-	}
 	row, err := t.measureSteady(name, s, how)
-	stop()
-	if err != nil {
-		return nil, t.explain(s.server, err)
-	}
-	return row, beside.Wait()
+	return row, t.explain(s.server, err)
 }
 
 // activeStore starts our server with conversations whose windows the application holds.
@@ -217,25 +143,7 @@ func (t *turnBench) activeStore(start func() (*server, error)) (*store, reading,
 	if err == nil {
 		err = t.sampleWindows(s.server)
 	}
-	if err == nil {
-		err = t.awaitArchive(s.server)
-	}
 	return s, how, err
-}
-
-// awaitArchive waits until the archive, if there is one, has what filled the conversations.
-func (t *turnBench) awaitArchive(s *server) error {
-	deadline := time.Now().Add(startTimeout)
-	for {
-		waiting, err := t.sumOverNodes(s, "fastpaca_archive_pending_rows")
-		if err != nil || waiting == 0 {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%v messages are not archived after %v", waiting, startTimeout)
-		}
-		time.Sleep(time.Second)
-	}
 }
 
 // awaitSnapshots waits for a second without a snapshot. Those that the filling has made due can take
@@ -268,41 +176,6 @@ func (t *turnBench) sumOverNodes(s *server, metric string) (sum float64, err err
 		sum += value
 	}
 	return sum, nil
-}
-
-func (t *turnBench) expireEachSecond(ctx context.Context, s *server) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for i := 0; ; i++ {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		path := contextPath(contextID("expiring", i))
-		_, err := t.call(s, http.MethodPut, path, []byte(`{"token_budget":1000,"ttl_seconds":5}`), http.StatusCreated)
-		if err != nil {
-			return err
-		}
-		_, err = t.call(s, http.MethodPost, path+"/messages", []byte(`{"message":{"role":"user","content":"Forget this."}}`), http.StatusCreated)
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// backUpOnce takes a backup a third into the run, and waits for its end.
-func (t *turnBench) backUpOnce(ctx context.Context, s *server) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(t.opt.steady.duration / 3):
-	}
-	out, err := exec.CommandContext(t.ctx, t.bin, "backup", t.path("backup"), "--addr", "http://"+s.Addr.String()).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("backup: %w: %s", err, out)
-	}
-	return nil
 }
 
 func (t *turnBench) steadyRedis() (*steadyRow, error) {

@@ -33,10 +33,8 @@ type phase struct {
 	duration time.Duration
 }
 
-// openLoop starts turns in random conversations at the times that the phases say, whether or not
-// earlier ones have ended. A turn that finds all connections busy waits, which counts as latency.
-func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]outcome, error) {
-	var outcomes []outcome
+// schedule returns the turns of an open loop, each with only the time at which it is due.
+func schedule(phases ...phase) (outcomes []outcome) {
 	var start time.Duration
 	for _, p := range phases {
 		for at := time.Duration(0); at < p.duration; at += time.Second / time.Duration(p.rate) {
@@ -44,6 +42,28 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 		}
 		start += p.duration
 	}
+	return outcomes
+}
+
+// runSchedule starts each turn when it is due, whether or not earlier ones have ended, and fills in
+// its outcome. prepare returns a turn, and is called for one after the other.
+func runSchedule(outcomes []outcome, prepare func(turn int) func() error) {
+	var running sync.WaitGroup
+	began := time.Now()
+	for i := range outcomes {
+		o, turn := &outcomes[i], prepare(i)
+		time.Sleep(time.Until(began.Add(o.due)))
+		running.Go(func() {
+			o.err = turn()
+			o.took = time.Since(began) - o.due
+		})
+	}
+	running.Wait()
+}
+
+// openLoop starts turns in random conversations at the times that the phases say. A turn that finds
+// all connections busy waits, which counts as latency.
+func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]outcome, error) {
 	// The connections take turns, since a server closes one that stays unused.
 	pool := make(chan peers.Session, conns)
 	for i := range conns {
@@ -54,24 +74,21 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 		defer session.Close()
 		pool <- session
 	}
-	var running sync.WaitGroup
+	outcomes := schedule(phases...)
 	rng := rand.New(rand.NewPCG(1, uint64(len(outcomes))))
-	began := time.Now()
-	for i := range outcomes {
-		o, c := &outcomes[i], rng.IntN(len(s.steps))
+	runSchedule(outcomes, func(turn int) func() error {
+		c := rng.IntN(len(s.steps))
 		if s.visits {
-			c = visitedBy(i, len(s.steps))
+			c = visitedBy(turn, len(s.steps))
 		}
 		messages := s.nextExchange(a, c)
-		time.Sleep(time.Until(began.Add(o.due)))
-		running.Go(func() {
+		return func() error {
 			session := <-pool
 			defer func() { pool <- session }()
-			_, o.err = session.Turn(contextID(turnPrefix, c), messages)
-			o.took = time.Since(began) - o.due
-		})
-	}
-	running.Wait()
+			_, err := session.Turn(contextID(turnPrefix, c), messages)
+			return err
+		}
+	})
 	return outcomes, nil
 }
 

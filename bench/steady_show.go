@@ -61,7 +61,6 @@ func (t *turnBench) claimSteady(rows []*steadyRow) {
 		{"tail", "p99.9 of one node, of Redis'", p999, nameOurs, nameRedis, 1},
 		{"three", "p99 of three nodes, of Redis'", p99, nameCluster, nameRedis, 4},
 		{"postgres", "p99 of three nodes, of Postgres'", p99, nameCluster, namePostgres, 1},
-		{"busy", "p99 with an archive, expiries and a backup, of that without", p99, nameBusy, nameCluster, 2},
 		{"cpu", "server CPU of a turn, of the base's", cpu, nameOurs, nameBase, 0.7},
 	} {
 		ours, theirs := index(c.ours), index(c.theirs)
@@ -81,8 +80,8 @@ func steadyChart(note string, rows []*steadyRow, duration time.Duration) *chart.
 		c.X = append(c.X, ((i + 1) * step).Seconds())
 	}
 	for _, r := range rows {
-		if len(rows) > 2 && slices.Contains([]string{nameArchive, nameExpiries, nameBackup, nameBusy, nameBase}, r.name) {
-			continue // they are compared with one row only
+		if len(rows) > 2 && r.name == nameBase {
+			continue // it is compared with one row only
 		}
 		line := chart.Line{Name: r.name}
 		for i := range time.Duration(steadyPoints) {
