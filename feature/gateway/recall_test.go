@@ -126,3 +126,28 @@ func TestRecallQuotesNoSideRequest(t *testing.T) {
 		require.Contains(t, g.OK("GET", "/v1/contexts?metadata[user]=ann", nil).Text, side)
 	})
 }
+
+func TestRecallQuotesNothingThatTheTurnReplaces(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.chatOf("ann", "now", "4711")
+		history := []doc{user("Thanks."), assistant("Welcome.")}
+		ask := func(question string) {
+			body := doc{"model": "m", "messages": append(history, user(question))}
+			g.OK("POST", chat, body, "X-Fastpaca-Context", "now", "X-Fastpaca-Window", "recall_tokens=900")
+		}
+		ask("Change my locker code to 0815.")
+		ask("What is my locker code?")
+		require.Contains(t, g.body(), "4711")
+		require.NotContains(t, g.body(), "0815")
+	})
+}
+
+func TestRecallAboveTheBudgetLeavesRoomForTheWindow(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.OK("PUT", contextPath("now"), doc{"token_budget": 1500})
+		g.tell("now", "4711")
+		res := g.OK("POST", chat, request(chat, nil, "Goodbye."), "X-Fastpaca-Context", "now", "X-Fastpaca-Window", "recall_tokens=2000")
+		require.Contains(t, []string{"", "0"}, res.Header.Get("X-Fastpaca-Truncated"))
+		require.Contains(t, g.body(), "4711")
+	})
+}

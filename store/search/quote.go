@@ -240,6 +240,9 @@ func (r *Recall) scan(v *state.View, question []byte) *Spec {
 	if seq := seqOf(question); seq > 0 {
 		spec.Recall.Before, _ = v.Ext.Edits.Place(seq)
 	}
+	if r.ReplacedFrom > 0 {
+		spec.Recall.Before = min(spec.Recall.Before, r.ReplacedFrom)
+	}
 	_, spec.Recall.BeforeMs, _ = state.StoredFacts(question)
 	metadata := v.Ext.Metadata
 	value := jsonscan.Lookup(metadata, r.Scope)

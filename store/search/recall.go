@@ -23,6 +23,9 @@ type Recall struct {
 	// Within has the contexts that the caller may read, and the Query if that is not the newest
 	// user message.
 	Within Spec
+	// ReplacedFrom is the place from which a turn will hide the stored messages, or 0. A scan
+	// reads the stored context, in which they are still live.
+	ReplacedFrom uint64
 	// Quoted are the messages in the window's quotation, once that is made.
 	Quoted []fulltext.Hit
 

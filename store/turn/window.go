@@ -55,6 +55,10 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 		r.Turn.FirstNew = 1
 	}
 	if t.recall != nil {
+		// One header serves contexts of any budget. It must not take the whole window of a small one.
+		if budget := cmp.Or(r.Budget, t.op.View.Ext.Config.TokenBudget); t.recall.Tokens >= budget {
+			t.recall.Tokens = budget / 2
+		}
 		r.Turn.Recall = t.recall.Tokens
 	}
 	stored, located := t.op.View, t.out
@@ -171,6 +175,7 @@ func (t *start) addRecall(r *window.Request) error {
 	if t.recall == nil {
 		return nil
 	}
+	t.recall.ReplacedFrom = t.out.Cut
 	quotation, err := t.leader.search.Quote(t.op, t.recall, t.Budget, t.op.Window.TurnCeiling(r, 0))
 	if err != nil {
 		return err
