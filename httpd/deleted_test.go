@@ -125,6 +125,14 @@ func TestUpsertIgnoresFormatting(t *testing.T) {
 	}
 }
 
+func TestReplyBeforeAResultWithoutItsCallCanBeEdited(t *testing.T) {
+	c := newChat(t)
+	c.post("/messages", `{"messages":[{"role":"user","content":"Hi"},{"role":"assistant","content":"Old"},
+		{"role":"tool","tool_call_id":"c","content":"42"}]}`, 201)
+	c.do("PUT", c.base+"/messages/msg_seq_2", `{"message":{"role":"assistant","content":"New"}}`).want(t, 200)
+	require.Contains(t, c.do("GET", c.base+"/messages?view=live", "").want(t, 200), "New")
+}
+
 func TestGeneratedIDsAreKeys(t *testing.T) {
 	c := newChat(t)
 	c.post("/messages", `{"messages":[{"role":"user","content":"secret"},

@@ -95,7 +95,7 @@ func (p *Plan) findSent(i int, skip bool) (found, error) {
 	case roleOf(stored) != string(p.body.Role(i)):
 		return found{}, nil // the id only looks like one that the server made up
 	default:
-		f.same, err = p.beginsGroup(seq)
+		f.same, err = p.beginsGroup(seq, stored)
 		f.same = f.same || skip
 	}
 	return f, err
@@ -145,7 +145,11 @@ func roleOf(stored []byte) string {
 // beginsGroup reports whether the live message seq has a tool call whose result is a message of its
 // own. format=ai-sdk shows both as one message under a made-up id, and saving that in place of the
 // first would leave the result twice.
-func (f *Finder) beginsGroup(seq uint64) (bool, error) {
+func (f *Finder) beginsGroup(seq uint64, first []byte) (bool, error) {
+	var m message.Message
+	if m.Read(first) != nil || !slices.ContainsFunc(m.Parts, isCall) {
+		return false, nil
+	}
 	edits := f.View.Ext.Edits
 	place, _ := edits.Place(seq)
 	next := edits.Up(place + 1)
@@ -153,13 +157,13 @@ func (f *Finder) beginsGroup(seq uint64) (bool, error) {
 		return false, nil
 	}
 	stored, err := f.read(edits.Shown(next))
-	var m message.Message
 	if err != nil || m.Read(stored) != nil {
 		return false, err
 	}
-	calls := slices.ContainsFunc(m.Parts, func(p message.Part) bool { return p.Kind == message.KindCall || p.Open })
-	return m.Has(message.KindResult) && !calls, nil
+	return m.Has(message.KindResult) && !slices.ContainsFunc(m.Parts, isCall), nil
 }
+
+func isCall(p message.Part) bool { return p.Kind == message.KindCall || p.Open }
 
 // isStored reports whether message i of the body is what is stored already.
 func (p *Plan) isStored(i int, stored []byte) bool {
