@@ -191,3 +191,19 @@ func TestChangedHistoryAndSummaries(t *testing.T) {
 		require.NotContains(t, read, "SUMMARY", "the model reads the request")
 	})
 }
+
+func TestClosingBlockIsNoCompaction(t *testing.T) {
+	const block = " Understood stay"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.withScriptedChats("block", []string{"full"}, func(c *scriptedChat) {
+			c.send("q1"+block, "A1")
+			c.send("q1 A1 q2"+block, "A2")
+			// The second edit of one message is costly, and comes after several hidden blocks.
+			c.send("q1 A1 first A2 q3"+block, "A3")
+			c.send("q1 A1 first A2 q3 A3 q4"+block, "A4")
+			c.send("q1 A1 first A2 q3 A3 q4 A4 q5"+block, "A5")
+			c.send("q1 A1 second A2 q3 A3 q4 A4 q5 A5 q6"+block, "A6")
+			c.hasCounts(c.liveText(), map[string]int{"first": 0, "second": 1, "Understood": 1})
+		})
+	})
+}

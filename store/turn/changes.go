@@ -26,6 +26,8 @@ type changes struct {
 	lacksFiles bool
 	// returns says that the request has a message that an earlier turn has hidden.
 	returns bool
+	// blockSize counts the messages of the request's closing block.
+	blockSize int
 }
 
 // change puts the sent message with an index in a place.
@@ -91,11 +93,11 @@ func findChanges(request []Print, log Log, match *Result, ignoresEnd bool, in in
 		older = newer
 		next = p.sent + 1
 	}
-	if ignoresEnd && next == len(sent) {
-		return d.changes
+	if !ignoresEnd || next < len(sent) {
+		last := resentMessage{stored: entry{at: end}, sent: entry{at: uint64(match.First) + 1}}
+		d.judgeInterval(interval{sent: sent[next:], older: older, newer: last})
 	}
-	last := resentMessage{stored: entry{at: end}, sent: entry{at: uint64(match.First) + 1}}
-	d.judgeInterval(interval{sent: sent[next:], older: older, newer: last})
+	d.blockSize = m.closing
 	return d.changes
 }
 
@@ -162,6 +164,9 @@ func (d *differ) judgeInterval(s interval) {
 	}
 	gone := d.readInterval(&s, from, to)
 	d.incomplete = d.incomplete || d.hasNewPrompt(s, gone)
+	if !opensRequest {
+		d.hideClosingBlocks(&s)
+	}
 	s.sent = d.withoutOldTexts(&s, gone)
 	s.sent = withoutStepTexts(&s)
 
@@ -231,6 +236,26 @@ func (d *differ) hasChangedCopy(s interval) bool {
 	return false
 }
 
+// hideClosingBlocks hides the copies of the request's closing block, and takes them out of s.stored. Otherwise
+// the correction of the question before one would seem to replace several messages.
+func (d *differ) hideClosingBlocks(s *interval) {
+	block := slices.Clone(d.sent.list[:d.closing])
+	slices.Reverse(block)
+	// The user may have asked the same again, so the block is certain only from its first reply on.
+	block = block[max(slices.IndexFunc(block, func(e entry) bool { return e.reply }), 0):]
+	for i := len(s.stored) - len(block); len(block) > 0 && i >= 0; i-- {
+		end := min(i+len(block), len(s.stored))
+		isCopy := slices.Equal(hashesOf(s.stored[i:end]), hashesOf(block))
+		if !isCopy || d.writerOf(s.stored[i].at) != gatewayWriter {
+			continue
+		}
+		for _, e := range s.stored[i:end] {
+			d.hidden = append(d.hidden, e.at)
+		}
+		s.stored = slices.Delete(s.stored, i, end)
+	}
+}
+
 // withoutOldTexts returns s.sent without the messages that the back end has deleted or replaced. It takes
 // their replacements out of s.stored.
 func (d *differ) withoutOldTexts(s *interval, gone map[[2]uint64]bool) (rest []entry) {
@@ -246,10 +271,10 @@ func (d *differ) withoutOldTexts(s *interval, gone map[[2]uint64]bool) (rest []e
 			isTurns := stored.asks() && e.asks() && !isBackEndsEdit(stored) && d.writerOf(stored.at) == gatewayWriter
 			return isTurns && d.compare(stored.at, e.index()) == partOfText
 		}
-		isOld := gone[textOf(e.Print)] && !slices.ContainsFunc(s.stored, hasItsText)
 		// The user may undo an edit of their own.
 		wasEdit := d.isFormerEdit(e.hash) && !slices.ContainsFunc(s.stored, isEdit)
-		if !isOld && !wasEdit {
+		isOld := gone[textOf(e.Print)] || wasEdit
+		if !isOld || slices.ContainsFunc(s.stored, hasItsText) {
 			rest = append(rest, e)
 			continue
 		}
@@ -343,6 +368,9 @@ func (d *differ) findEdits(s interval) (edits []change, rest interval) {
 		index := int(e.at) - 1
 		if !sameKind(e, i) {
 			return false
+		}
+		if e.hash == s.stored[i].hash { // a repeated "yes" whose neighbors are gone has no pair
+			return true
 		}
 		like := d.compare(s.stored[i].at, index)
 		if like == lacksOnlyFiles {

@@ -18,6 +18,10 @@ type Log interface {
 	Declined(place uint64) Print
 	// Resent returns the newest of the Result.Versions for a place, or the zero Print.
 	Resent(place uint64) Print
+	// IsEdit reports whether a place has only the new text of an earlier one.
+	IsEdit(place uint64) bool
+	// FirstText reads the text of the message that was first stored at a place. It is empty after a failure.
+	FirstText(place uint64) []byte
 	// CountPurged counts the purged messages in a range of places, which may be empty.
 	CountPurged(from, to uint64) int
 }
@@ -65,6 +69,26 @@ func storedEntries(log Log) entries {
 			return entry{}
 		}
 		return entry{Print: log.Shown(place), at: place}
+	}
+	return entries{older: older, next: log.Last() + 1, limit: MaxCompared}
+}
+
+// loggedEntries is storedEntries for the messages as they were written. It has the hidden ones, but no
+// purged one, and no edit.
+func loggedEntries(log Log) entries {
+	older := func(at uint64) entry {
+		place := at - 1
+		if place == 0 {
+			return entry{}
+		}
+		print, purged := log.Former(place)
+		switch {
+		case purged || log.IsEdit(place):
+			print = Print{}
+		case print == (Print{}) && log.Down(place) == place:
+			print = log.Shown(place)
+		}
+		return entry{Print: print, at: place}
 	}
 	return entries{older: older, next: log.Last() + 1, limit: MaxCompared}
 }

@@ -134,7 +134,7 @@ func (m *matcher) replaceBranch() bool {
 // isCompaction reports whether the client has written the replies of a history itself, as in "Summary: ..."
 // "Got it.". Those of another branch were stored here, or with other instructions in a linked context.
 func (m *matcher) isCompaction() bool {
-	if m.KeepsPrompt == nil || !m.KeepsPrompt() {
+	if m.MayBeEditAside == nil || m.MayBeEditAside() {
 		return false
 	}
 	hidden := m.hiddenBetween(0, m.log.Last()+1)

@@ -62,7 +62,8 @@ func (f *follower) omitsOnlyNotes(match *Result) bool {
 	if match.History != Differs {
 		return false
 	}
-	found := findChanges(f.turn.inputPrints(), f.storedLog, match, true, f)
+	// A note at the end is no difference, unless the request replaces the question after it.
+	found := findChanges(f.turn.inputPrints(), f.storedLog, match, match.Cut == 0, f)
 	isChanged := len(found.hidden)+len(found.edits) > 0 || found.incomplete || found.lacksFiles || found.returns
 	return found.omitsNotes && !isChanged && !f.failed
 }
@@ -137,8 +138,8 @@ func (f *follower) remembering(place, sent uint64, compare func(stored contents)
 // postponeChurn takes the old changes out of found if they are a compaction; see churn.go.
 func (f *follower) postponeChurn(found *changes) {
 	stored := storedEntries(f.storedLog)
-	// A client may change its newest exchange in each turn, as when it removes retrieved text.
-	start := stored.firstQuestion(0)
+	// A client may change its newest exchange in each turn, as when it removes retrieved text or a closing block.
+	start := stored.firstQuestion(0) + max(found.blockSize-1, 0)
 	for stored.get(start + 1).asks() {
 		start++
 	}

@@ -36,6 +36,8 @@ type Leader struct {
 	hiders     Memory[writer]   // see isHiddenByTurn
 	unrecorded Memory[unrecorded]
 	churns     Memory[churn]
+	summaries  Memory[Summary]  // the client's newest, by context
+	editsAside Memory[bool]     // see noteEditAside
 	likenesses Memory[likeness] // see follower.remembering
 	forkedMs   Memory[int64]    // see IsReplying
 	// roomsAtEnd has the room of the running turns that may make a summary due, by context.

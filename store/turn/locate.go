@@ -41,6 +41,7 @@ func (t *start) locate() error {
 	}
 	if out.Place == Side {
 		t.describeParent(&match)
+		t.noteEditAside(&match)
 	} else {
 		t.describeThread()
 	}
@@ -154,8 +155,9 @@ func (t *start) match() (Result, error) {
 		Linked: linked, Shortened: t.Shortened, Forgotten: t.Forgotten, FullHistory: t.Mode == FullHistory && !linked,
 	}
 	if options.FullHistory {
-		options.KeepsPrompt = t.followsOwnPrompt
+		options.MayBeEditAside = t.mayBeEditAside
 	}
+	options.KnownSummary = t.leader.summaries.Get(log.firstPrintKey())
 	t.findMerged(log)
 	result := Match(t.inputPrints(), log, options)
 	// A guardrail and its agent both send the first question. Neither must read the other's reply.
@@ -169,6 +171,9 @@ func (t *start) match() (Result, error) {
 	}
 	if result.History != Differs && !t.isClientsThread() {
 		result.worsen(Differs, !t.hasRetold(log, result.Retold))
+	}
+	if result.Summary.Hash != 0 {
+		t.leader.summaries.Put(log.firstPrintKey(), result.Summary)
 	}
 	for _, version := range result.Versions {
 		t.leader.memory.Put(log.resentKey(version.Place), version.Print)

@@ -67,6 +67,11 @@ func (l *storedLog) Former(place uint64) (print Print, purged bool) {
 	return l.print(place), false
 }
 
+func (l *storedLog) IsEdit(place uint64) bool {
+	shownAt, live := l.op.View.Ext.Edits.Place(place)
+	return live && shownAt != place
+}
+
 func (l *storedLog) Declined(place uint64) Print {
 	// A declined turn takes the filtered turn before it along, whose messages have no mark.
 	var previous Print
@@ -87,6 +92,14 @@ func (l *storedLog) Declined(place uint64) Print {
 func (l *storedLog) Resent(place uint64) Print {
 	_, beforePurge := l.openPrint(place)
 	return cmp.Or(l.leader.memory.Get(l.resentKey(place)), beforePurge)
+}
+
+func (l *storedLog) FirstText(place uint64) []byte {
+	json, ok := l.history.Lookup(place)
+	if !ok {
+		return nil
+	}
+	return contentsOf(json).text
 }
 
 func (l *storedLog) CountPurged(from, to uint64) (n int) {

@@ -24,8 +24,11 @@ type Options struct {
 	Record bool
 	// FullHistory says that it begins where the conversation begins; see first_question.go.
 	FullHistory bool
-	// KeepsPrompt, unless nil, reports whether it has the instructions of the newest turn.
-	KeepsPrompt func() bool
+	// MayBeEditAside, unless nil, reports whether it may continue an edit of the first question that has gone
+	// to a linked context.
+	MayBeEditAside func() bool
+	// KnownSummary is the newest Result.Summary of the context.
+	KnownSummary Summary
 	// Tools says that the model may call tools, so the request is no title or summary.
 	Tools bool
 	// Seeks says that nothing but its messages ties the request to this history.
@@ -116,6 +119,8 @@ type Result struct {
 	UnstoredPrompts []Print
 	// Retold are the replies that it has sent in the place of tool steps.
 	Retold []Retold
+	// Summary is the newest message that it has in the place of whole exchanges; see compaction.go.
+	Summary Summary
 	// Versions are for Log.Resent.
 	Versions []Version
 }
@@ -143,6 +148,7 @@ type matcher struct {
 	work         int             // see maxWork
 	newVisit     bool            // see beginsVisit
 	compacted    bool            // see keptQuestions
+	written      *matcher        // see asWritten
 	aligned      *alignment      // see align
 	purgedHashes map[uint64]bool // see rememberedAnywhere
 
@@ -155,6 +161,7 @@ func Match(sent []Print, log Log, o Options) Result {
 	m := &matcher{Options: o, log: log, request: sent, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
 	m.recognize()
+	m.adoptStoppedReply()
 	m.adoptOldTexts()
 	at, found := m.place()
 	m.redact()

@@ -65,9 +65,18 @@ func (m *matcher) pointAtDeletedReply() (at point, found bool) {
 	for j := range m.stored.count() + 1 {
 		// After a final reply, it may be on a branch that an edit of the next question has hidden.
 		lacksReply := m.stored.has(j) && !m.stored.list[j].reply && m.stored.get(j-1).asks()
-		if (j == 0 || lacksReply) && m.wasDeleted(reply, j) {
-			return point{m.quoted, j}, true
+		if j > 0 && !lacksReply || !m.wasDeleted(reply, j) {
+			continue
 		}
+		// The back end has deleted only the reply to that input. Later exchanges are of such a branch.
+		at = point{m.quoted, j}
+		onOtherBranch := j > 0 && !m.equal(point{m.quoted - 1, j - 1})
+		for i := m.quoted + 1; onOtherBranch && m.sent.has(i) && !m.equal(point{i, j}); i++ {
+			if m.sent.list[i].reply && m.sent.list[i-1].asks() && m.wasDeleted(m.sent.list[i], j) {
+				at.i = i
+			}
+		}
+		return at, true
 	}
 	return point{}, false
 }
@@ -83,6 +92,15 @@ func (m *matcher) wasDeleted(e entry, j int) bool {
 		}
 	}
 	return false
+}
+
+// precedesOrphan reports whether stored entry j ends an answer, and the next one has lost its question to a
+// deletion. A request with another question there edits the deleted one.
+func (m *matcher) precedesOrphan(j int) bool {
+	if !m.stored.get(j).reply || !m.stored.get(j-1).reply || !m.isGenerated(m.endOfAnswer(j)) {
+		return false
+	}
+	return mayHaveInput(m.hiddenBetween(m.stored.list[j].at, m.stored.list[j-1].at))
 }
 
 // endsWithLostReply reports whether the newest stored question has had a reply that was deleted or purged.

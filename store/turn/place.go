@@ -14,10 +14,16 @@ func (m *matcher) place() (at point, found bool) {
 	if m.newVisit {
 		m.Relation = Visits
 	}
-	if m.FullHistory && m.matchFirstQuestion() {
+	at, found = m.pointAfterSummary()
+	switch {
+	case found:
+		m.Quotes = true // the summary is a history
+		at = m.extend(at)
+	case m.FullHistory && m.matchFirstQuestion():
 		return point{}, false
+	default:
+		at, found = m.findPoint()
 	}
-	at, found = m.findPoint()
 	if !found {
 		hasOwnExchange := m.FullHistory && m.quoted < m.endOfOpening()
 		if !hasOwnExchange || !m.replaceBranch() {
@@ -33,6 +39,10 @@ func (m *matcher) place() (at point, found bool) {
 	m.Relation = Continues
 	if !m.supersedes(at) {
 		return at, true
+	}
+	if m.asksWithOtherPrompt(at) {
+		at = point{at.i + 1, at.j + 1}
+		m.First = int(m.sent.get(at.i).at)
 	}
 	m.Relation = Replaces
 	m.Cut = m.stored.get(at.j).at + 1
@@ -77,7 +87,7 @@ func (m *matcher) extend(at point) point {
 			}
 			at.j = m.endOfAnswer(at.j)
 			purged = m.countPurged(at.j)
-		case m.Quotes && purged == 0 && next.asks() && m.precedesOlderAnswer(at.j):
+		case m.Quotes && purged == 0 && next.asks() && m.precedesOlderAnswer(at.j) && !m.precedesOrphan(at.j):
 			// The client has dropped this answer, as after a stop, or another writer has added
 			// it. It stays, and the comparison continues with the next question.
 			at.j = m.endOfAnswer(at.j)
@@ -156,7 +166,7 @@ func (m *matcher) supersedes(at point) bool {
 		return false
 	}
 	// Another question, or the client's version of a reply. A reply that it leaves out stays.
-	return !m.stored.list[at.j-1].reply || m.sent.list[at.i-1].reply || m.editsPurgedInput(at)
+	return !m.stored.list[at.j-1].reply || m.sent.list[at.i-1].reply || m.editsPurgedInput(at) || m.precedesOrphan(at.j)
 }
 
 // hasReplyAfter reports whether any of the entries after stored entry j is a reply, or has got an empty one.

@@ -79,6 +79,10 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if hasCopy {
 		return m.extend(copied), true
 	}
+	at, found = m.sharedQuestions()
+	if found && !greets {
+		return m.extend(at), true
+	}
 	return allNew, greets // a visit whose first turn has failed
 }
 
@@ -212,6 +216,32 @@ func (m *matcher) sharedOpening() (at point, found bool) {
 	return m.extend(at), true
 }
 
+// sharedQuestions finds the point for a history whose replies are all dropped or changed: after the question of its
+// newest reply, if that and all questions before it are stored as two or more exchanges in a row.
+func (m *matcher) sharedQuestions() (at point, found bool) {
+	at.i = m.sent.firstQuestion(m.quoted)
+	previous := m.sent.firstQuestion(at.i + 1)
+	for _, j := range m.stored.with(m.sent.get(at.i).hash) {
+		older := m.stored.firstQuestion(j + 1)
+		if older > j+1 && m.hasQuestionsFrom(point{previous, older}) {
+			return point{at.i, j}, true
+		}
+	}
+	return point{}, false
+}
+
+// hasQuestionsFrom reports whether the sent question at a point and all older ones equal the stored ones. Two
+// would not do: a user may say "continue" twice, before and after the client's summary.
+func (m *matcher) hasQuestionsFrom(at point) bool {
+	for m.equal(at) {
+		at = point{m.sent.firstQuestion(at.i + 1), m.stored.firstQuestion(at.j + 1)}
+		if !m.sent.has(at.i) {
+			return true
+		}
+	}
+	return false
+}
+
 // repeatedInput finds the point for a request without a history whose first messages are stored.
 func (m *matcher) repeatedInput() (at point, found bool) {
 	count := m.sent.count()
@@ -251,8 +281,9 @@ func (m *matcher) repeatedOpening() (at point, found bool) {
 	}
 	count := m.stored.count()
 	at = point{0, count - m.sent.count()}
-	found = m.stored.get(at.j-1).reply && m.overlap(m.sent.count(), at.j) == m.sent.count() && m.countQuestions(count) == 1
-	return at, found
+	found = m.stored.get(at.j-1).reply && m.overlap(m.sent.count(), at.j) == m.sent.count()
+	// A linked context has no other place for the new reply.
+	return at, found && (m.Linked || m.countQuestions(count) == 1)
 }
 
 // repeatedQuestions finds the point for a regeneration by a client that has dropped all replies so far,

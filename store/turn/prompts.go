@@ -11,6 +11,31 @@ import "slices"
 // Such a late prompt is hidden once a resent history omits it, like a regenerated reply. A note that the
 // back end has stored looks the same, and the model must read it. So amend.go checks the writer.
 
+// asksWithOtherPrompt reports whether a request regenerates the reply after a point, but has a new system message
+// right before its question, such as other retrieved documents. Both are then stored again, like an edit.
+func (m *matcher) asksWithOtherPrompt(at point) bool {
+	question, stored := m.sent.get(at.i), m.stored.get(at.j)
+	followsSame := m.equal(point{at.i + 1, at.j + 1})
+	if at.i != m.newest || !question.asks() || !m.equal(at) || !followsSame {
+		return false
+	}
+	// The request may have the text before an edit through the API.
+	former, _ := m.log.Former(stored.at)
+	prompt := m.request[question.index()-1]
+	if !prompt.IsPrompt() || !former.IsBlank() || m.countPurged(at.j+1) > 0 {
+		return false
+	}
+	for place := m.stored.list[at.j+1].at + 1; place < stored.at; place++ {
+		former, _ := m.log.Former(place)
+		isLiveCopy := m.log.Down(place) == place && textOf(m.log.Shown(place)) == textOf(prompt)
+		wasEdited := m.log.Down(place) == place && textOf(former) == textOf(prompt)
+		if isLiveCopy || wasEdited {
+			return false
+		}
+	}
+	return true
+}
+
 // findOmittedPrompts sets OmittedPrompts and UnstoredPrompts. The request has the stored entries before
 // entry j, and no older one.
 func (m *matcher) findOmittedPrompts(j int) {

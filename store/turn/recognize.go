@@ -1,6 +1,6 @@
 package turn
 
-import "slices"
+import "maps"
 
 // The first stage of Match finds the sent messages that are not what they seem, so that the later
 // stages can compare single messages:
@@ -16,24 +16,35 @@ func (m *matcher) recognize() {
 	}
 	m.newest = m.prefill
 	m.quoted = m.sent.firstReply(m.prefill)
-	m.adoptAnswers()
+	// A system message may be the only input after an answer, as in a request for a draft.
+	endsWithPrompt := m.prefill > 0 && m.request[len(m.request)-1].IsPrompt()
+	if endsWithPrompt {
+		m.adoptAnswers(0)
+	} else {
+		m.adoptAnswers(m.quoted + m.countSame())
+	}
+	if endsWithPrompt && m.isLive(m.sent.list[0]) {
+		m.quoted = 0
+	}
 	m.passClosingBlock()
 	m.newVisit = m.sent.has(m.quoted) && m.beginsVisit()
 	m.Quotes = m.sent.has(m.quoted) && !m.newVisit
 }
 
 // adoptAnswers gives each sent reply that has the joined texts of a stored answer the hash of the final
-// reply of that answer.
-func (m *matcher) adoptAnswers() {
+// reply of that answer. It begins with entry first.
+func (m *matcher) adoptAnswers(first int) {
 	var finals map[words]entry // the usual request needs none
-	for i := m.quoted + m.countSame(); m.sent.has(i); i++ {
+	for i := first; m.sent.has(i); i++ {
 		e := &m.sent.list[i]
 		isText := e.reply && !e.step && !e.mixed
 		if !isText || m.isLive(*e) || m.rememberedAnywhere()[e.hash] {
 			continue
 		}
 		if finals == nil {
-			finals = m.finalReplies()
+			// The client also has the joined texts of a reply that the back end has deleted or replaced.
+			finals = m.asWritten().finalReplies()
+			maps.Copy(finals, m.finalReplies())
 		}
 		final, found := finals[e.said()]
 		if found {
@@ -42,6 +53,15 @@ func (m *matcher) adoptAnswers() {
 			e.hash, e.arguments, e.joined = final.hash, final.arguments, true
 		}
 	}
+}
+
+// asWritten returns a matcher that compares the request with the log, instead of the live view.
+func (m *matcher) asWritten() *matcher {
+	if m.written == nil {
+		m.written = &matcher{log: m.log, stored: loggedEntries(m.log)}
+	}
+	m.written.sent, m.written.quoted = m.sent, m.quoted
+	return m.written
 }
 
 // countSame counts the sent entries from the quoted reply backwards that equal the newest stored ones.
@@ -102,25 +122,44 @@ func (m *matcher) passClosingBlock() {
 	if !m.sent.has(m.quoted) || m.equal(point{m.quoted, 0}) { // the usual request needs no search
 		return
 	}
-	copies := slices.Clone(m.stored.with(m.sent.list[m.quoted].hash))
-	copies = slices.DeleteFunc(copies, func(j int) bool { return !m.closesInput(j) })
-	if len(copies) == 0 {
+	// The stored blocks may be hidden, or have lost their replies.
+	count, found := m.asWritten().countClosingBlock()
+	if !found {
 		return
 	}
-	// The block may have further messages before that reply.
-	at := point{m.quoted, copies[0]}
-	for m.equal(at) && !m.isGenerated(at.j) {
-		at = point{at.i + 1, at.j + 1}
+	m.closing, m.newest = count, count
+	if !m.sent.get(count).asks() { // the user has asked the same again
+		m.newest--
 	}
-	// A single turn may also have brought a history along, which this request regenerates or edits.
-	endsAlike := m.equal(point{m.quoted - 1, copies[0] - 1})
-	if len(copies) > 1 || endsAlike && m.hasOtherQuestion(at) {
-		m.closing, m.newest = at.i, at.i
-		if !m.sent.get(at.i).asks() { // the user has asked the same again
-			m.newest--
+	m.quoted = m.sent.firstReply(count)
+}
+
+// countClosingBlock counts the sent entries of a closing block that has the quoted reply.
+func (m *matcher) countClosingBlock() (count int, found bool) {
+	live := 0
+	for _, j := range m.stored.with(m.sent.list[m.quoted].hash) {
+		if !m.closesInput(j) {
+			continue
 		}
-		m.quoted = m.sent.firstReply(at.i)
+		// The block may have further messages before that reply.
+		at := point{m.quoted, j}
+		for m.equal(at) && !m.isGenerated(at.j) {
+			at = point{at.i + 1, at.j + 1}
+		}
+		if count == 0 {
+			count = at.i
+		}
+		place := m.stored.list[j].at
+		if m.log.Down(place) == place {
+			live++
+		}
+		// A single turn may also have brought a history along, which this request regenerates or edits.
+		endsAlike := m.equal(point{m.quoted - 1, j - 1})
+		if live > 1 || endsAlike && m.hasOtherQuestion(at) {
+			return min(count, at.i), true
+		}
 	}
+	return 0, false
 }
 
 // closesInput reports whether stored entry j is the last reply that came with the request of a turn.

@@ -166,6 +166,9 @@ func (m *matcher) judge(g gap) {
 	if g.sentFrom > 1 && lacksDialogue {
 		m.History = Differs
 	}
+	if questions > 0 && replies > 0 {
+		m.noteSummary(g)
+	}
 	m.LacksReply = m.LacksReply || g.sentFrom > 1 && replies > 0
 	m.worsen(Omits, steps > 0)
 }

@@ -20,11 +20,42 @@ func (t *start) describeParent(match *Result) {
 	}
 	// A sub-agent may start in an agent's first exchange, which has tools.
 	sharesNothing := match.Relation == Unrelated || match.Relation == Restarts && match.Unseen
-	t.out.MayContinue = sharesNothing && !t.openedWithTools() && isSingleExchange(t.log()) && t.endsWithTitle()
+	followsTitle := sharesNothing && !t.openedWithTools() && isSingleExchange(t.log()) && t.endsWithTitle()
+	t.out.MayContinue = followsTitle || t.hasKnownPrompt()
+}
+
+// hasKnownPrompt reports whether a recent turn has had the instructions of the request.
+func (t *start) hasKnownPrompt() (known bool) {
 	t.eachRecord(t.out.LastSeq+1, func(_ uint64, r *record.Record) bool {
-		t.out.MayContinue = t.out.MayContinue || t.Prompt != 0 && r.Prompt == t.Prompt
-		return !t.out.MayContinue
+		known = t.Prompt != 0 && r.Prompt == t.Prompt
+		return !known
 	})
+	return known
+}
+
+// noteEditAside remembers a Side request that would have replaced the first question.
+func (t *start) noteEditAside(match *Result) {
+	if match.Relation == Restarts {
+		t.leader.editsAside.Put(t.openingKey(), true)
+	}
+}
+
+// mayBeEditAside is Options.MayBeEditAside. The newest turn may be a side request, so older ones count too.
+func (t *start) mayBeEditAside() bool {
+	if t.followsOwnPrompt() {
+		return false
+	}
+	return !t.hasKnownPrompt() || t.leader.editsAside.Get(t.openingKey())
+}
+
+// openingKey identifies the first question of the request.
+func (t *start) openingKey() uint64 {
+	var hash uint64
+	first := slices.IndexFunc(t.inputPrints(), Print.asks)
+	if first >= 0 {
+		hash = t.inputPrints()[first].hash
+	}
+	return Key([2]uint64{t.log().identity, hash})
 }
 
 func (t *start) endsWithTitle() bool {

@@ -41,11 +41,12 @@ func parse(words string) (list [][]byte) {
 }
 
 // testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged
-// one, "x:a" a purged one that the leader remembers, "!a" a declined one, and "+A" a reply that no
-// turn has generated.
+// one, "x:a" a purged one that the leader remembers, "!a" a declined one, "+A" a reply that no
+// turn has generated, "A." one that the user has stopped, and "=b" the stored text of an edit.
 type testLog []struct {
 	shown, former, resent, declined Print
-	live, purged                    bool
+	live, purged, edit              bool
+	firstText                       string
 }
 
 var testPrints Prints
@@ -55,6 +56,7 @@ func newLog(words string) (log testLog) {
 		text, supplied := strings.CutPrefix(word, "+")
 		print := testPrints.Of(parse(text)[0])
 		print.recorded = print.reply && !supplied
+		print.stopped = strings.HasSuffix(word, ".")
 		return print
 	}
 	for word := range strings.FieldsSeq(words) {
@@ -65,6 +67,7 @@ func newLog(words string) (log testLog) {
 		log = append(log, testLog{{}}...)
 		place := &log[len(log)-1]
 		former, shown, replaced := strings.Cut(word, ">")
+		place.firstText = strings.TrimPrefix(former, "-")
 		switch {
 		case word == "x":
 			place.purged = true
@@ -72,6 +75,8 @@ func newLog(words string) (log testLog) {
 			place.purged, place.former = true, printOf(word[2:])
 		case word[0] == '-':
 			place.former = printOf(word[1:])
+		case word[0] == '=':
+			place.former, place.edit = printOf(word[1:]), true
 		case word[0] == '!':
 			place.declined = printOf(word[1:])
 		case replaced:
@@ -91,6 +96,10 @@ func (l testLog) Former(place uint64) (Print, bool) { return l[place-1].former, 
 func (l testLog) Declined(place uint64) Print { return l[place-1].declined }
 
 func (l testLog) Resent(place uint64) Print { return l[place-1].resent }
+
+func (l testLog) IsEdit(place uint64) bool { return l[place-1].edit }
+
+func (l testLog) FirstText(place uint64) []byte { return []byte(l[place-1].firstText) }
 
 func (l testLog) CountPurged(from, to uint64) (n int) {
 	for ; from <= to; from++ {
@@ -163,6 +172,35 @@ func TestMatch(t *testing.T) {
 		{name: "note of another writer", stored: "a A note", sent: "a A b", fresh: "b"},
 		{name: "reply of another writer", stored: "a A Note", sent: "a A b", fresh: "b"},
 		{name: "client has less of a stopped reply", stored: "a Half", sent: "a Ha b", fresh: "Ha b", cut: 2},
+		{name: "and it has the record of a stop", stored: "a Half.", sent: "a Ha b", fresh: "Ha b", cut: 2},
+		{name: "and its question had retrieved text", stored: "a1 Half.", sent: "a Ha b1", fresh: "b1", differs: true},
+		{name: "and it is joined with a step", stored: "a1 tool Half.", sent: "a WaitHa b1", fresh: "b1", differs: true},
+		{name: "and the back end has deleted it", stored: "a -Half.", sent: "a Ha b", fresh: "b"},
+		{name: "another short reply after a stop", stored: "a1 Half.", sent: "a Hm b", fresh: "a Hm b", differs: true},
+		{name: "corrected reply after a dropped one", stored: "a Half b B", sent: "a b New c", fresh: "New c", cut: 4, differs: true},
+		{name: "regenerate after a summary", stored: "a A b B c C", sent: "a A sum c", cut: 6, differs: true},
+		{name: "and its question is yes", stored: "a A yes B yes C", sent: "a A sum yes", cut: 6, differs: true},
+		{name: "edit after a known summary", stored: "a A b B c C", sent: "a A sum d", fresh: "d", cut: 5, differs: true,
+			Options: Options{KnownSummary: Summary{Hash: testPrints.Of(parse("sum")[0]).hash, Through: 4}}},
+		{name: "regenerate after only a known summary", stored: "a A b B c C", sent: "sum c", cut: 6, differs: true,
+			Options: Options{KnownSummary: Summary{Hash: testPrints.Of(parse("sum")[0]).hash, Through: 4}}},
+		{name: "that may precede any question", stored: "a A b B c C", sent: "sum d", fresh: "sum d",
+			Options: Options{KnownSummary: Summary{Hash: testPrints.Of(parse("sum")[0]).hash, Through: 4}}},
+		{name: "summary before a changed reply", stored: "a A b B c Half", sent: "a A sum c Ha d", fresh: "Ha d", cut: 6, differs: true},
+		{name: "edit after shortened replies", stored: "z Z a Long b Longer c C", sent: "a L b Lo d", fresh: "Lo d", cut: 6, differs: true},
+		{name: "preamble and question are one exchange", stored: "z Z doc a A", sent: "doc a B c", fresh: "doc a B c", differs: true},
+		{name: "joined texts of a deleted reply", stored: "z Z a tool -A", sent: "a WaitA b", fresh: "b"},
+		{name: "and of an edited last message", stored: "z Z a tool -A +New", sent: "a WaitA b", fresh: "b"},
+		{name: "an edit's text is no question before a closing block", stored: "a>z =z +A b B", sent: "a A b", cut: 5},
+		{name: "edit of a deleted question", stored: "a A -b B", sent: "a A c", fresh: "c", cut: 3},
+		{name: "and of an older one", stored: "a A -b B c C", sent: "a A d", fresh: "d", cut: 3},
+		{name: "edit before a constant message", stored: "a s A b s B c s C", sent: "a s A d s", fresh: "d s", cut: 4},
+		{name: "regenerate with other documents", stored: "a A sys1 b B", sent: "a A sys2 b", fresh: "sys2 b", cut: 3},
+		{name: "and with the same", stored: "a A sys1 b B", sent: "a A sys1 b", cut: 5},
+		{name: "branch after a deleted reply", stored: "a -A -b -B c C", sent: "a A b B d", fresh: "b B d", cut: 2},
+		{name: "closing block before a deleted reply", stored: "a +U s -A", sent: "a A b U s", fresh: "b U s", differs: true},
+		{name: "hidden closing block", stored: "a -+U -s A", sent: "a A b U s", fresh: "b U s"},
+		{name: "draft after the first answer", stored: "a tool A", sent: "a A sys", fresh: "sys"},
 		{name: "client drops a stopped reply", stored: "a Half", sent: "a b", fresh: "b"},
 		{name: "regenerate after a dropped reply", stored: "a A b Half c C", sent: "a A b c", cut: 6, differs: true},
 		{name: "edit after a dropped reply", stored: "a A b Half c C", sent: "a A b d", fresh: "d", cut: 5, differs: true},

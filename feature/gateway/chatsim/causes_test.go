@@ -1,6 +1,9 @@
 package chatsim_test
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // situation is a set of events after which a request has more than one meaning.
 type situation uint16
@@ -16,6 +19,9 @@ const (
 	instructedDraft                           // a side request has ended with a system message
 	sideAfterFirst                            // the conversation's context has stored a side request after its first exchange
 	noteAfterSide                             // a note has followed a side request in the conversation's context
+	sharedNoReply                             // a history has had no reply with the text that the store shows
+	summarizedOne                             // the client's summary has stood for a single question
+	restarted                                 // the node has lost what it had in memory
 )
 
 func (o *oracle) met(s situation) bool { return o.situations&s != 0 }
@@ -29,13 +35,24 @@ func (c *chat) noteHistory() {
 	if !slices.ContainsFunc(sent, func(e exchange) bool { return !e.omitted }) {
 		c.situations |= quotedNoReply
 	}
+	isShared := func(e exchange) bool {
+		isChanged := e.omitted || e.shortened || e.cutShort || c.unsynced[e.reply] > 0
+		return !isChanged && !c.isChangedByBackEnd(e.reply)
+	}
+	if !slices.ContainsFunc(sent, isShared) {
+		c.situations |= sharedNoReply
+	}
 	for i, e := range sent {
 		if e.cutShort && e.reply == c.newestReply() {
 			c.situations |= endedCutShort
 		}
 		isNewest := i == len(sent)-1
-		if isNewest && e.omitted && c.has(addsRetrieved) {
+		if isNewest && e.omitted {
 			c.situations |= changedLastExchange
+		}
+		// Without its retrieved text and its reply, the newest exchange looks edited.
+		if isNewest && e.omitted && c.has(addsRetrieved) && e.prompt != c.prompt {
+			c.situations |= replacedWithPrompt
 		}
 		// Such a client's question changes once it is no longer the newest, which hides its first text.
 		mayHaveTwin := c.has(addsRetrieved) && isNewest && (e.question == yes || e.regenerated)
@@ -51,11 +68,23 @@ func (c *chat) noteHistory() {
 
 // noteReplacement records the situations of a request that replaces these exchanges.
 func (c *chat) noteReplacement(replaced []exchange) {
-	if len(replaced) > 0 && replaced[0].prompt != c.prompt {
+	if len(replaced) == 0 {
+		return
+	}
+	// The documents before a first question are a part of its prompt.
+	hasOtherDocuments := c.has(addsDocuments) && len(replaced) == len(c.tab)
+	if replaced[0].prompt != c.prompt || hasOtherDocuments {
 		c.situations |= replacedWithPrompt
 	}
-	if len(replaced) > 1 || len(replaced) == 1 && c.endsWithSide {
+	if len(replaced) > 1 || c.endsWithSide {
 		c.situations |= replacedOlderTurn
+	}
+}
+
+// noteSummarized records the situations of a summary that the client puts between two resent exchanges.
+func (c *chat) noteSummarized(replaced []exchange) {
+	if len(c.dialogue(replaced)) == 1 {
+		c.situations |= summarizedOne
 	}
 }
 
@@ -87,6 +116,10 @@ const unexplained = "UNEXPLAINED"
 func (c *chat) causeOf(broken check) string {
 	for _, known := range causes {
 		canBreak := known.checks == nil || slices.Contains(known.checks, broken)
+		// Without a purge, only an ambiguous request may lose a turn or store one twice.
+		if (broken == lost || broken == storedTwice) && !c.hasPurge() {
+			canBreak = canBreak && strings.HasPrefix(known.why, "Ambiguous:")
+		}
 		if canBreak && known.applies(c) {
 			return known.name
 		}
@@ -119,8 +152,8 @@ var causes = []cause{
 	},
 	{
 		name: "unstored-change", checks: []check{readRejected},
-		why:     "Limit: auto stores no change to an old message, so the old text returns once the requests no longer reach back to it.",
-		applies: func(c *chat) bool { return c.mode == auto && c.revised && c.has(sendsLastTurns|compacts) },
+		why:     "Limit: auto stores no change to an old message, so the old text returns once a request merely omits it.",
+		applies: func(c *chat) bool { return c.mode == auto && c.revised && c.has(sendsLastTurns|compacts|hidesSteps) },
 	},
 	{
 		name: "note-after-side", checks: []check{detailLost, forgotten},
@@ -128,9 +161,9 @@ var causes = []cause{
 		applies: func(c *chat) bool { return c.met(noteAfterSide) },
 	},
 	{
-		name:    "compaction-restarts",
-		why:     "Fault: with full, a compaction that keeps no later reply may be taken for an edit, and hides the turns that it stands for.",
-		applies: func(c *chat) bool { return c.mode == full && c.compaction != nil && c.met(quotedNoReply) },
+		name:    "new-summary",
+		why:     "Ambiguous: a summary and a new question, without a stored reply after them, may also be an edit of the first question that the summary stands for.",
+		applies: func(c *chat) bool { return c.compaction != nil && c.met(quotedNoReply) },
 	},
 	{
 		name:    "no-reply",
@@ -141,6 +174,29 @@ var causes = []cause{
 		name:    "other-prompt",
 		why:     "Ambiguous: an edit or regeneration with another system prompt may be a guardrail, so it goes to a linked context.",
 		applies: func(c *chat) bool { return c.met(replacedWithPrompt) },
+	},
+	{
+		name: "summary-of-one", checks: []check{lost},
+		why:     "Ambiguous: with full, a summary in the place of a single question may also be a correction of that question.",
+		applies: func(c *chat) bool { return c.mode == full && c.met(summarizedOne) },
+	},
+	{
+		name: "no-shared-reply", checks: []check{storedTwice},
+		why:     "Ambiguous: a history of which every reply differs from the stored one may also be new messages.",
+		applies: func(c *chat) bool { return c.met(sharedNoReply) },
+	},
+	{
+		name: "same-question", checks: []check{lost},
+		why: "Ambiguous: if a client sends only new messages, the same question after a deleted reply may also be a retry.",
+		applies: func(c *chat) bool {
+			asked := c.tab[max(len(c.tab)-2, 0):]
+			return c.has(sendsOnlyNew) && len(asked) == 2 && asked[0].question == asked[1].question && c.current(asked[0].reply) == ""
+		},
+	},
+	{
+		name: "repeated-side", checks: []check{storedTwice},
+		why:     "Ambiguous: in record, a regeneration of the first reply of a linked context may also be the same side request again.",
+		applies: func(c *chat) bool { return c.mode == record && c.met(replacedOlderTurn) && c.hasLinkedTurn() },
 	},
 	{
 		name:    "older-turn",
@@ -154,12 +210,12 @@ var causes = []cause{
 	},
 	{
 		name: "hidden-twin", checks: []check{lost, unread, forgotten},
-		why:     "Fault: with full, a question is hidden if it equals another that is hidden, or that has no reply.",
+		why:     "Fault: with full, a question may be taken for an equal one that is hidden, or that has no reply.",
 		applies: func(c *chat) bool { return c.mode == full && c.met(resentTwin) },
 	},
 	{
 		name: "draft", checks: []check{readRejected, readDeleted, forgotten, recallUnused, summaryUnused, detailLost, storedTwice},
-		why:     "Fault: the reply to a one-time system message stays, or the turn after it stores the previous exchange anew.",
+		why:     "Fault: the reply to a one-time system message stays if the next request also differs in another way.",
 		applies: func(c *chat) bool { return c.met(instructedDraft) },
 	},
 	{
@@ -170,13 +226,18 @@ var causes = []cause{
 		},
 	},
 	{
+		name: "unknown-writer", checks: []check{readOutdated, readTwice},
+		why:     "Limit: a late system message stays if a restart has left its writer unknown.",
+		applies: func(c *chat) bool { return c.has(addsReminder) && c.met(restarted) },
+	},
+	{
 		name: "other-documents", checks: []check{forgotten, recallUnused, summaryUnused, differs, readDeleted},
 		why:     "Fault: a regeneration with another system message before its question reads the request.",
 		applies: func(c *chat) bool { return c.has(addsDocuments) && c.changes > 0 },
 	},
 	{
 		name:    "short-stop",
-		why:     "Fault: a stopped reply of which the client lacks the last words is taken for another reply.",
+		why:     "Fault: a stopped reply of which the client lacks the last words may replace its stored steps, or hide a change beside it.",
 		applies: func(c *chat) bool { return c.met(endedCutShort) },
 	},
 	{
@@ -202,9 +263,9 @@ var causes = []cause{
 		applies: func(c *chat) bool { return c.hasPurge() && (c.changesTexts() || c.has(dropsFiles) || c.revised) },
 	},
 	{
-		name: "beside-shortened", checks: []check{storedRejected},
-		why:     "Limit: with full, a user's change counts as a part of the compaction while the client shortens old messages.",
-		applies: func(c *chat) bool { return c.mode == full && c.has(shortens) && c.revised },
+		name: "beside-churn", checks: []check{storedRejected},
+		why:     "Limit: with full, a user's change counts as a part of a compaction while old messages change in turn after turn.",
+		applies: func(c *chat) bool { return c.mode == full && c.revised && (c.has(shortens) || c.changes > 3) },
 	},
 	{
 		name:    "after-side",
@@ -212,9 +273,24 @@ var causes = []cause{
 		applies: func(c *chat) bool { return c.met(sideAfterFirst) },
 	},
 	{
-		name: "after-joined", checks: []check{forgotten, recallUnused, summaryUnused, readDeleted},
-		why:     "Fault: in auto, an assistant's note after a joined answer makes the model read the request.",
-		applies: func(c *chat) bool { return c.mode == auto && c.has(joinsSteps) && len(c.notes) > 0 },
+		name: "churn-in-summary", checks: []check{forgotten, summaryUnused},
+		why:     "Limit: with full, retrieved text that a summary covers is not removed in each turn, and the model reads the request.",
+		applies: func(c *chat) bool { return c.mode == full && c.has(addsRetrieved) && len(c.covered) > 0 },
+	},
+	{
+		name: "withdrawn-summary", checks: []check{forgotten, readDeleted},
+		why:     "Limit: after a change has withdrawn the summary, the model reads the request if the window would lack a part of it.",
+		applies: func(c *chat) bool { return c.memory == summaries && c.changes > 0 && c.newestSummary == "" },
+	},
+	{
+		name: "all-changed", checks: []check{forgotten, readDeleted, storedDeleted},
+		why:     "Fault: a request may not be placed if the back end has changed all its replies, and a question too.",
+		applies: func(c *chat) bool { return len(c.replaced) > 1 && c.met(sharedNoReply) },
+	},
+	{
+		name: "after-purge", checks: []check{lost, differs, readRejected, storedRejected, readDeleted},
+		why:     "Fault: a request may be misplaced if a purge has erased the messages that would place it.",
+		applies: (*chat).hasPurge,
 	},
 }
 

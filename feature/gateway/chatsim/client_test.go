@@ -193,6 +193,7 @@ func (c *chat) compact() {
 		c.compaction = append(c.compaction, c.say("assistant", c.newMark(compaction)))
 	} else if c.chance(2) {
 		c.compaction = append(c.resend(c.tab[0]), c.compaction...)
+		c.noteSummarized(c.tab[min(1, c.compacted):c.compacted])
 	}
 	c.otherTab = nil
 	c.log("the client compacts")

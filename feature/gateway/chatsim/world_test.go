@@ -73,6 +73,7 @@ func (w *world) run(restartStep int) {
 		for _, c := range w.chats {
 			if step == restartStep {
 				c.log("the node restarts")
+				c.situations |= restarted
 			}
 			c.runStep(step)
 		}
