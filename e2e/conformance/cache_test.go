@@ -99,7 +99,7 @@ func gatewayWays(t *testing.T) []way {
 	recipe := func(text string) string { return printed(t, "gateway-recipes", "js", text) }
 	chat := recipe("chat.completions")
 	chatClaude := replaced(t, chat, `const ask = .*\n(  .*\n)+`, recipe("anthropic/claude"))
-	aiSDK := replaced(t, recipe("createOpenAI"), `http://localhost:4000/v1`, inline(t, "gateway-recipes", "http://localhost:4000/v1/gateway/"))
+	aiSDK := replaced(t, recipe("createOpenAI"), `http://localhost:4000/v1`, inline(t, "gateway", "http://localhost:4000/v1/gateway/"))
 	header := func(program string) string {
 		return replaced(t, program, `.X-Fastpaca-Settings`, `"X-Fastpaca-Window": "recall_tokens=2000&recall_scope=user", $0`)
 	}
