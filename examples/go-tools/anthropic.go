@@ -12,7 +12,7 @@ import (
 func claudeStep(ctx context.Context, chat *client.Conversation, window *client.Window) (text string, results []any, err error) {
 	sdk := anthropic.NewClient()
 	tool := anthropic.ToolUnionParamOfTool(anthropic.ToolInputSchemaParam{Properties: toolProperties}, toolName)
-	request := anthropic.MessageNewParams{Model: "claude-opus-5", MaxTokens: 4096, Tools: []anthropic.ToolUnionParam{tool}}
+	request := anthropic.MessageNewParams{Model: "claude-opus-5-6", MaxTokens: 4096, Tools: []anthropic.ToolUnionParam{tool}}
 	// The window is ready to send. Decoding it into the SDK's types would lose fields.
 	options := []option.RequestOption{option.WithJSONSet("messages", window.Messages)}
 	if window.System != nil {

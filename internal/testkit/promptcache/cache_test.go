@@ -11,6 +11,7 @@ import (
 
 const (
 	claude    = `"model":"claude-opus-5","messages"`
+	newOpus   = `"model":"claude-opus-5-6","messages"`
 	chat      = `"model":"gpt-5.6","messages"`
 	responses = `"model":"openai/gpt-6.1-terra","input"`
 	earlier   = `"model":"gpt-5.4","messages"`
@@ -76,6 +77,7 @@ func TestBill(t *testing.T) {
 			request(short+claude, message("user", `{"type":"tool_result","content":"2000"}`)),
 			Bill{2000, 2000, 0, 200},
 		},
+		"the read price of Opus 5.6": {request(short+newOpus, first), request(short+newOpus, first), Bill{2000, 2000, 0, 100}},
 
 		"below OpenAI's minimum":      {"", request(chat, user(1023)), Bill{1023, 0, 0, 1023}},
 		"OpenAI with another suffix":  {request(chat, first, user(1)), request(chat, first, user(4)), Bill{2004, 0, 2004, 2505}},

@@ -33,7 +33,8 @@ func (m model) isGPTSince(major, minor int) bool { return !m.isClaude() && m.isS
 
 // readPrice returns the price of a cached token. An ordinary one costs 1.
 func (m model) readPrice() float64 {
-	if m.isGPTSince(6, 1) {
+	isRecentOpus := strings.Contains(m.name, "opus") && m.isSince(5, 5)
+	if m.isGPTSince(6, 1) || isRecentOpus {
 		return 0.05
 	}
 	return 0.1
