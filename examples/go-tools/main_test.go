@@ -90,7 +90,7 @@ func TestModelGetsItsCallAndTheResult(t *testing.T) {
 			want: list(
 				`{"role":"user","content":[{"type":"text","text":"In stock?",`+breakpoint+`}]}`,
 				`{"role":"assistant","content":`+list(blockThinking, blockCall)+`}`,
-				`{"role":"user","content":[{"type":"tool_result","tool_use_id":"toolu_1","is_error":false,
+				`{"role":"user","content":[{"type":"tool_result","tool_use_id":"toolu_1",
 					"content":[{"type":"text","text":"17 in stock"}],`+breakpoint+`}]}`),
 		},
 	} {
