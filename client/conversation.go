@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,6 +20,7 @@ import (
 type Conversation struct {
 	client *Client
 	id     string
+	pin    atomic.Pointer[pin]
 }
 
 // Conversation returns the conversation with an id that you choose: 1 to 255 bytes without / and
@@ -105,8 +107,17 @@ type Info struct {
 
 // info sends a request that is answered by the description of a conversation.
 func (c *Conversation) info(ctx context.Context, method, path string, body any) (*Info, error) {
+	d, err := c.describe(ctx, Request{Method: method, Path: path, Body: body}, false)
+	if err != nil {
+		return nil, err
+	}
+	return &d.Info, nil
+}
+
+// change is info for a write of settings or metadata.
+func (c *Conversation) change(ctx context.Context, method, path string, body any) (*Info, error) {
 	info := &Info{}
-	if err := c.client.call(ctx, Request{Method: method, Path: path, Body: body}, info, "last_seq"); err != nil {
+	if err := c.callPinned(ctx, Request{Method: method, Path: path, Body: body}, info, "last_seq"); err != nil {
 		return nil, err
 	}
 	return info, nil
@@ -120,7 +131,7 @@ func (c *Conversation) Info(ctx context.Context) (*Info, error) {
 // Put makes the conversation, or changes its settings if there is one. settings may be nil.
 func (c *Conversation) Put(ctx context.Context, settings *Settings) (*Info, error) {
 	c.client.checkPut(settings)
-	info, err := c.info(ctx, http.MethodPut, c.path(), settings.body())
+	info, err := c.change(ctx, http.MethodPut, c.path(), settings.body())
 	if settings == nil {
 		return info, err
 	}
@@ -141,16 +152,29 @@ func (c *Conversation) Create(ctx context.Context, settings *Settings) (*Info, e
 	if err != nil {
 		return nil, err
 	}
-	info, err := c.info(ctx, http.MethodPost, c.path("/create"), settings.body())
+	d, err := c.create(ctx, settings, false)
+	if err != nil {
+		return nil, err
+	}
+	return &d.Info, nil
+}
+
+// create is Create for settings whose owner is in their metadata.
+func (c *Conversation) create(ctx context.Context, settings *Settings, withIncarnation bool) (*described, error) {
+	info, err := c.describe(ctx, Request{Method: http.MethodPost, Path: c.path("/create"), Body: settings.body()}, withIncarnation)
+	if err == nil {
+		c.pin.Store(nil)
+	}
 	if !isRepeated(err, ErrExists) {
 		return info, err
 	}
 	// An earlier attempt may have made it. If nobody has written to it since, it is as good as new.
-	there, readErr := c.Info(ctx)
+	there, readErr := c.describe(ctx, Request{Path: c.path()}, withIncarnation)
 	if readErr != nil || there.Version > 0 || there.MetadataVersion > 0 ||
 		settings != nil && !there.has(settings.Metadata) {
 		return nil, err
 	}
+	c.pin.Store(nil)
 	return there, nil
 }
 
@@ -161,14 +185,18 @@ func (c *Conversation) GetOrCreate(ctx context.Context, settings *Settings) (*In
 	if err != nil {
 		return nil, err
 	}
-	info, err := c.infoOrCreate(ctx, owned)
+	info, err := c.infoOrCreate(ctx, owned, settings.namesOwner())
 	if err != nil {
 		return nil, err
 	}
-	if settings.namesOwner() && !info.hasOwner(settings.Owner) {
+	if !settings.namesOwner() {
+		return &info.Info, nil
+	}
+	if !info.hasOwner(settings.Owner) {
 		return nil, notOwned()
 	}
-	return info, nil
+	c.pinTo(info, settings.Owner)
+	return &info.Info, nil
 }
 
 // notOwned returns the error for another user's conversation. Its code is that of a missing one.
@@ -176,15 +204,17 @@ func notOwned() error {
 	return &Error{Status: http.StatusNotFound, Code: ErrNotFound, Message: "no chat of this user has this id"}
 }
 
-func (c *Conversation) infoOrCreate(ctx context.Context, settings *Settings) (*Info, error) {
-	info, err := c.Info(ctx)
+func (c *Conversation) infoOrCreate(ctx context.Context, settings *Settings, withIncarnation bool) (*described, error) {
+	read := Request{Path: c.path()}
+	info, err := c.describe(ctx, read, withIncarnation)
 	if !errors.Is(err, ErrNotFound) {
 		return info, err
 	}
-	if info, err = c.Create(ctx, settings); !errors.Is(err, ErrExists) {
+	info, err = c.create(ctx, settings, withIncarnation)
+	if !errors.Is(err, ErrExists) {
 		return info, err
 	}
-	return c.Info(ctx) // another caller created it first
+	return c.describe(ctx, read, withIncarnation) // another caller created it first
 }
 
 // Get returns a user's conversation, and creates none. owner is metadata such as {"user": "u7"}. A
@@ -195,20 +225,21 @@ func (c *Client) Get(ctx context.Context, id string, owner map[string]any) (*Con
 		return nil, errors.New(`fastpaca: owner needs a value for each field, as in {"user": "u7"}`)
 	}
 	chat := c.Conversation(id)
-	info, err := chat.Info(ctx)
+	info, err := chat.describe(ctx, Request{Path: chat.path()}, true)
 	if err != nil {
 		return nil, err
 	}
 	if info.Status != "active" || !info.hasOwner(owner) {
 		return nil, notOwned()
 	}
+	chat.pinTo(info, owner)
 	return chat, nil
 }
 
 // PatchMetadata merges members into the metadata, one by one; nil removes one. With ifVersion it
 // fails with ErrConflict unless that is the metadata's version.
 func (c *Conversation) PatchMetadata(ctx context.Context, members any, ifVersion *int64) (*Info, error) {
-	info, err := c.info(ctx, http.MethodPatch, c.path("/metadata"),
+	info, err := c.change(ctx, http.MethodPatch, c.path("/metadata"),
 		object{{"metadata", members}, {"if_metadata_version", ifVersion}})
 	return c.guarded(ctx, info, err, members, ifVersion)
 }
@@ -260,11 +291,13 @@ func (c *Conversation) Restore(ctx context.Context) (*Info, error) {
 // Purge deletes the conversation for good, with its text on all disks of the cluster. Erasure says
 // when that is done.
 func (c *Conversation) Purge(ctx context.Context) (*Erasure, error) {
+	c.pin.Store(nil)
 	return c.erase(ctx, http.MethodPost, c.path("/purge"), nil)
 }
 
 // PurgeIf is Purge that fails with ErrConflict unless the conversation has this version.
 func (c *Conversation) PurgeIf(ctx context.Context, version int64) (*Erasure, error) {
+	c.pin.Store(nil)
 	return c.erase(ctx, http.MethodPost, c.path("/purge/if"), withVersion(url.Values{}, &version))
 }
 

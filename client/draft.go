@@ -258,7 +258,7 @@ func (d *Draft) send(ctx context.Context, offset int64) (next int64, pause time.
 	}{Followed: true} // an older server does not say
 	written := d.length()
 	r := Request{Method: http.MethodPost, Path: d.conversation.draftPath(d.key), Body: d.piece(offset)}
-	err = d.conversation.client.call(ctx, r, &response, "offset")
+	err = d.conversation.callPinned(ctx, r, &response, "offset")
 	var rejected *Error
 	switch {
 	case errors.As(err, &rejected) && rejected.Code == ErrConflict && rejected.Offset != offset:
@@ -294,5 +294,5 @@ func (c *Conversation) DraftState(ctx context.Context, key string) (*DraftState,
 
 // StopDraft stops an answer that is being written, for a button on the page. Its writer notices.
 func (c *Conversation) StopDraft(ctx context.Context, key string) error {
-	return c.client.call(ctx, Request{Method: http.MethodDelete, Path: c.draftPath(key)}, nil)
+	return c.callPinned(ctx, Request{Method: http.MethodDelete, Path: c.draftPath(key)}, nil)
 }

@@ -31,6 +31,17 @@ func (c *Conversation) rejectOtherOwner(ctx context.Context, owner map[string]an
 	return nil
 }
 
+// namesAnother reports whether the metadata has a field of the owner with another value.
+func (i *Info) namesAnother(owner map[string]any) bool {
+	for name, value := range owner {
+		isAbsent := i.has(map[string]any{name: nil})
+		if !isAbsent && !i.hasOwner(map[string]any{name: value}) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasOwner reports whether the metadata has all fields of the owner. An integer equals its decimal
 // string, as in the filter of a list.
 func (i *Info) hasOwner(owner map[string]any) bool {

@@ -208,7 +208,11 @@ func (c *Conversation) sendWrite(ctx context.Context, r Request) (*writeResponse
 		fields = []string{"seq", "results"} // a page of the history has a version, too
 	}
 	response := &writeResponse{}
-	if err := c.client.call(ctx, r, response, fields...); err != nil {
+	call := c.callPinned
+	if r.Method == http.MethodDelete { // a removal stores no text, and accepts no incarnation
+		call = c.client.call
+	}
+	if err := call(ctx, r, response, fields...); err != nil {
 		return nil, err
 	}
 	return response, nil

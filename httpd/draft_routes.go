@@ -123,7 +123,8 @@ func (s *Server) serveWriteDraft(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	dst := appendInt(beginBody(ctx, fasthttp.StatusOK), `{"offset":`, offset)
 	dst = strconv.AppendBool(append(dst, `,"followed":`...), b.HasReaders())
-	if incarnation != nil && s.turns.Extend(&w.Op, key) {
+	mayBeGateway := w.local || w.forwarded
+	if incarnation != nil && mayBeGateway && s.turns.Extend(&w.Op, key) {
 		dst = append(dst, `,"renewed":true`...)
 	}
 	return respond(ctx, append(dst, '}'))

@@ -88,6 +88,11 @@ func (s *Server) editMessages(ctx *fasthttp.RequestCtx, w *work, apply func(stor
 	if err != nil {
 		return err
 	}
+	p := paramsOf(ctx)
+	withIncarnation := w.route == routeUpsert && p.flag(incarnationParameter)
+	if p.err != nil {
+		return p.err
+	}
 	e, err := apply(write)
 	if err != nil {
 		return err
@@ -99,7 +104,11 @@ func (s *Server) editMessages(ctx *fasthttp.RequestCtx, w *work, apply func(stor
 		}
 		dst = append(beginResult(dst, &e.Messages[i]), '}')
 	}
-	return s.endEdit(ctx, w, append(dst, "],"...), e)
+	dst = append(dst, ']')
+	if withIncarnation {
+		dst = appendIncarnation(dst, &w.View) // the edit was planned for this view's context
+	}
+	return s.endEdit(ctx, w, append(dst, ','), e)
 }
 
 // beginResult appends what has become of a message of an edit, and leaves the object open.

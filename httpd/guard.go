@@ -18,13 +18,14 @@ import (
 // its id. The leader checks them with store.Op.Guard, and an older leader ignores them.
 //
 // turn.GuardParameter names an incarnation. A turn lasts as long as the model takes, and its context
-// may be purged and created again for another user meanwhile. An import has the same problem, so its
-// routes accept the precondition from clients, which get its value with incarnationParameter.
+// may be purged and created again for another user meanwhile. Imports and the replies of an
+// application have the same problem, so their routes accept the precondition from clients, which get
+// its value with incarnationParameter.
 //
 // core.ForkParameter says that the target of a copier is the one that it began with, and is still
 // incomplete. A client may repeat a fork on another node while the first one still copies.
 
-// incarnationParameter adds the field "incarnation" to the context in a response.
+// incarnationParameter adds the field "incarnation" to the context in a response, or to that of an upsert.
 const incarnationParameter = "incarnation"
 
 // appendIncarnation appends the field "incarnation" to an object that lacks its closing brace.

@@ -33,6 +33,7 @@ func TestOneNode(t *testing.T) {
 	t.Run("get", s.testGet)
 	t.Run("owner", s.testOwner)
 	t.Run("another owner", s.testAnotherOwner)
+	t.Run("reused id", s.testReusedID)
 	t.Run("owner of a removal", s.testOwnerOfRemoval)
 	t.Run("bad owner", s.testBadOwner)
 	t.Run("dropped options", s.testDroppedOptions)

@@ -307,12 +307,15 @@ test('a run of a purged chat stays out of a new chat with its id', async () => {
   for (const at of [1, 2]) {
     const id = `reused-${at}`;
     const messages = [say('q', 'user', '<<other>>'), say('a', 'assistant', 'Hello.')];
+    const replaced = gate();
     const { handle, calls } = backEnd(reads(3, async n => {
       if (n !== at) return;
       await client.conversation(id).purge();
       await saveChat({ id, messages }, { client, owner: { user: 'u8' } });
+      replaced.open();
     }), { tools, owner: { user: 'u7' } });
     await new Page(id, handle).sendMessage({ text: 'Read.' });
+    await replaced.opened; // the purge alone may end the run
     assert.deepEqual(await loadChat(id, { client }), messages);
     assert.ok(!marks(calls).includes('<<other>>'));
   }

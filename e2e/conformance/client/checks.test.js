@@ -197,3 +197,8 @@ test('a write stores the owner in its settings', async () => {
     assert.deepEqual([metadata, warnings.length], [owner, 0], String(write));
   }
 });
+
+test('revokeToken says what to pass in place of a string', async () => {
+  const client = createClient({ baseUrl: process.env.FASTPACA_URL, apiKey: 'secret' });
+  await assert.rejects(client.revokeToken('eyJhbGciOi'), { name: 'TypeError', message: /\{ token \} or \{ id \}/ });
+});

@@ -48,6 +48,20 @@ class Owners(unittest.TestCase):
             for call in own:
                 call()
 
+    def test_another_user_gets_the_id_during_a_run(self) -> None:
+        saver, id = self.saver(settings_of), str(uuid.uuid4())
+        put, *_, put_writes, _ = calls_of(saver, id, "u7")
+        put()
+        with Client(URLS) as client:
+            chat = client.context(id)
+            version = chat.info()["version"]
+            chat.purge()
+            chat.create(owner={"user": "u8"})
+            while chat.info()["version"] < version:  # so that if_version holds
+                chat.append({"role": "user", "content": "Hello"})
+            self.assertRaisesRegex(FastpacaError, "no chat of this user", put_writes)
+            self.assertEqual(chat.info()["version"], version)
+
     def test_list(self) -> None:
         saver = self.saver(settings_of, prefix=str(uuid.uuid4()))
         calls_of(saver, "1", "u7")[0]()

@@ -15,6 +15,7 @@ import { OVERFLOW } from './ai-stream.js';
 import { release, running, type Chat, type Turn } from './ai-turn.js';
 import { detachCutOff, isUnfinishedReason, settle } from './ai-unfinished.js';
 import type { Draft } from './draft.js';
+import { pinForRun } from './pin.js';
 
 /** The result of `streamText`, or a stream of UI message chunks. */
 export type Answer = ReadableStream<UIMessageChunk> | { toUIMessageStream(): ReadableStream<UIMessageChunk> };
@@ -98,6 +99,8 @@ export class AnswerWriter<T extends ToolSet> {
       start: controller => void (this.page = controller),
       cancel: () => void (this.page = undefined),
     });
+    // The draft's heartbeat notices a purge of the chat, also in the middle of a step.
+    pinForRun(chat.context).addEventListener('abort', () => this.stop.abort(), { once: true });
     this.draft = chat.context.draft({ key: turn.key });
     this.draft.signal.addEventListener('abort', () => this.stop.abort(), { once: true });
     running.set(turn.key, this.stop);

@@ -5,6 +5,8 @@ import { isSame, isStepStart, isTool, type Part, type Stored } from './ai-messag
 import type { Reading } from './ai-recall.js';
 import { windowQuery, type Context } from './context.js';
 import { expecting } from './errors.js';
+import { sendPinned } from './pin.js';
+import type { OwnRequest } from './transport.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 import type { WindowResponse } from './window-cache.js';
 
@@ -87,7 +89,8 @@ export class Run {
     const held = read && transport.windows.get(transport.urlOf(path), WINDOW.format);
     const query = read && { window: true, ...windowQuery({ ...WINDOW, ...read }), since: held?.id };
     const request = { body, query, idempotencyKey, timeoutMs: SAVE_TIMEOUT_MS, optional: ['open_calls'] };
-    const response: Written & { window?: WindowResponse<Stored> } = await transport.send('POST', `${path}/steps`, request, expecting('seq'));
+    const send = (guarded: OwnRequest) => transport.send('POST', `${path}/steps`, guarded, expecting('seq'));
+    const response: Written & { window?: WindowResponse<Stored> } = await sendPinned(this.context, 'POST', '/steps', request, send);
     return { ...response, window: response.window && transport.windows.assemble(held, response.window) };
   }
 }

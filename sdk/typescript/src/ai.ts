@@ -22,7 +22,8 @@ import { Chat, open, refuse, type Turn } from './ai-turn.js';
 import { detachCutOff } from './ai-unfinished.js';
 import { rejectDryRun, rejectPreview } from './checks.js';
 import { FastpacaError } from './errors.js';
-import { requireOwner, withOwnerFields, withoutOwner } from './owner.js';
+import { notOwned, requireOwner, withOwnerFields, withoutOwner } from './owner.js';
+import { forPin, isPinned, pin, pinAtUpsert } from './pin.js';
 import { preconditionsIn } from './restrictions.js';
 import type { ContextConfig, Owner } from './types.js';
 
@@ -90,16 +91,28 @@ const NAMES: OwnNames<AnswerOptions & Record<'limit' | 'replace' | 'seen', unkno
   limit: 1, replace: 1, seen: 1,
 };
 
-async function chatOf(method: string, id: string, options: ChatOptions, { active = false, hasReply = false, honored = {} } = {}): Promise<Chat> {
+async function chatOf(method: string, id: string, options: ChatOptions, { active = false, hasReply = false, reads = false, honored = {} } = {}): Promise<Chat> {
   const { owner } = options;
   if (owner !== undefined) requireOwner(owner, { allowsNull: true });
   const client = clientOf(method, options, { ...NAMES, ...honored });
   const context = await client.context(id);
-  const read = () => found(context.info());
+  const read = () => found(context.info(forPin()));
   const ownership = ownershipOf(method, client, options);
-  const info = ownership && (await (hasReply ? asBegunWork(context, read) : read()));
-  if (info) ownership.check(info, { active });
+  const info = (ownership || reads) && (await (hasReply ? asBegunWork(context, read) : read()));
+  if (info) {
+    ownership?.check(info, { active });
+    pin(context, info, ownership?.fields ?? {});
+  }
   return new Chat(client, context);
+}
+
+/** Ties a run to its chat if no request has named that: the question has created it for an owner, or the server is older. */
+async function ensurePinned({ client, context }: Chat, options: ChatOptions): Promise<void> {
+  if (isPinned(context)) return;
+  const ownership = ownershipOf('answerChat', client, options);
+  const info = await context.info(forPin());
+  if (ownership && !ownership.admits(info)) throw notOwned();
+  pin(context, info, ownership?.fields ?? {});
 }
 
 /** Returns the settings of a new chat. `chatOf` has checked the owner, so the writes need not. */
@@ -174,11 +187,15 @@ export async function answerChat<M extends UIMessage = UIMessage, T extends Tool
     const { id, message, again } = newest(request);
     // An edit or a regenerate removes the later messages.
     if (again) rejectDryRun('answerChat', options);
-    const chat = await chatOf('answerChat', id, options);
+    // A run needs the incarnation even without an owner, which the application may check itself.
+    const isNewQuestion = message.role === 'user' && !again;
+    const chat = await chatOf('answerChat', id, options, { reads: !isNewQuestion });
+    if (isNewQuestion && !ownershipOf('answerChat', chat.client, options)) pinAtUpsert(chat.context);
     const removed = request.trigger === 'regenerate-message' ? await chat.seqsFrom(message.id) : undefined;
     const opened = await open(chat, message, again, creation('answerChat', chat, options), reading);
     if ('running' in opened) return (await follow(chat, opened.running)) ?? answerChat(request, answer, options);
     if ('answered' in opened) return respond(streamOf(toChunks(opened.answered)));
+    await ensurePinned(chat, options);
     await warnIfPageIsAhead(chat, request, opened.turn);
     const writer = new AnswerWriter(chat, { ...opened.turn, removed }, options.onError ?? console.error, reading, options);
     const written = writer.write(await writer.begin(answer));

@@ -59,7 +59,8 @@ export class Checks {
     }
     // `query` and `body` reach the request of a method that has none of its own.
     const kept = [...Object.keys(names), 'query', 'body'].filter(name => name in given);
-    return Object.fromEntries(kept.map(name => [name, given[name]])) as T;
+    const marks = Object.getOwnPropertySymbols(given); // such as that of `forPin`
+    return Object.fromEntries([...kept, ...marks].map(name => [name, Reflect.get(given, name)])) as T;
   }
 
   /** Checks the options of an adapter: its own `names`, and a client or the settings for one. */

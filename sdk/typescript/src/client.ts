@@ -5,6 +5,7 @@ import { FastpacaError, expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
 import { rememberOwner } from './owned-writes.js';
 import { checkOwner, requireOwner } from './owner.js';
+import { forPin } from './pin.js';
 import { narrowFilter, rejectMisplaced } from './restrictions.js';
 import { sendSearch, timeOf } from './search.js';
 import { Transport, isRead, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
@@ -161,8 +162,9 @@ export class FastpacaClient {
     options = this.transport.checks.options('get', options);
     requireOwner(owner, { allowsNull: true });
     const context = new Context(this.transport, id);
-    checkOwner(await context.info(options), owner, { active: true });
-    rememberOwner(context, owner);
+    const info = await context.info(forPin(options));
+    checkOwner(info, owner, { active: true });
+    rememberOwner(context, info, owner);
     return context;
   }
 
@@ -272,6 +274,9 @@ export class FastpacaClient {
   /** Ends a token early: the token itself, or its id. */
   async revokeToken(token: { token: string } | { id: string }, options: CallOptions = {}): Promise<void> {
     this.transport.checks.options('revokeToken', options);
+    if (typeof token !== 'object' || token === null) {
+      throw new TypeError('revokeToken needs an object: pass the result of createToken, { token } or { id }');
+    }
     rejectDryRun('revokeToken', token);
     const body = 'token' in token ? { token: token.token } : { id: token.id };
     await this.transport.send('POST', '/tokens/revoke', { ...options, body }, expecting());

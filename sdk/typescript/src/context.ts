@@ -1,9 +1,10 @@
 /** One conversation. */
-import { Draft, type DraftOptions } from './draft.js';
+import { Draft, type DraftCall, type DraftOptions } from './draft.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import { follow } from './follow.js';
 import { forgetOwner, rememberOwner, writeAsOwner } from './owned-writes.js';
 import { Ownership, checkOwner, requireOwner, withOwnerFields, withoutOwner } from './owner.js';
+import { forPin, sendForInfo, sendPinned, unpin } from './pin.js';
 import type { CallOptions, OwnRequest, RequestOptions, Transport, WriteOptions } from './transport.js';
 import type {
   AppendBatchResponse,
@@ -158,14 +159,16 @@ export class Context {
   /** Returns settings, metadata and counters; with `edits`, also what was replaced and removed. */
   info(options: CallOptions & { edits?: boolean } = {}): Promise<ContextInfo> {
     const { edits, ...rest } = this.transport.checks.options('info', options);
-    return this.call('GET', '', { ...rest, query: { edits } }, ['id']);
+    return sendForInfo({ ...rest, query: { edits } }, request => this.call('GET', '', request, ['id']));
   }
 
   /** Creates the conversation. Fails with `context_exists`, and changes nothing, if it exists. */
   async create(settings: OwnedConfig = {}, options: CallOptions = {}): Promise<ContextInfo> {
     this.transport.checks.options('create', options);
     const body = settingsOf(this.transport.checks.creation(settings));
-    return this.call('POST', '/create', { ...options, body }, ['id']);
+    const info = await sendForInfo<ContextInfo>({ ...options, body }, request => this.call('POST', '/create', request, ['id']));
+    unpin(this);
+    return info;
   }
 
   /** Creates the conversation unless it exists. An existing one keeps its settings and metadata. */
@@ -175,9 +178,9 @@ export class Context {
     const owner = settings?.owner;
     if (owner === undefined) return this.infoOrCreate(settings, options);
     requireOwner(owner);
-    const info = await this.infoOrCreate(withOwnerFields(settings, owner), options);
+    const info = await this.infoOrCreate(withOwnerFields(settings, owner), forPin(options));
     checkOwner(info, owner);
-    rememberOwner(this, owner);
+    rememberOwner(this, info, owner);
     return info;
   }
 
@@ -520,6 +523,7 @@ export class Context {
     // A repeated purge returns the receipt. It sends no purge, which could meet a new conversation with this id.
     if (restriction && !(await restriction(this))) return this.erasure(rest);
     forgetOwner(this);
+    unpin(this);
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
     return this.call('POST', path, { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
@@ -535,7 +539,8 @@ export class Context {
   draft(options?: DraftOptions): Draft {
     this.transport.checks.options('draft', options);
     const end = (message: NewMessage, rest: GuardedOptions) => this.transport.classifier.asBegunWork(this.id, () => this.append(message, rest));
-    return new Draft(this.transport, this.path, end, options);
+    const send: DraftCall = (method, path, request, fields) => this.call(method, path, request, fields);
+    return new Draft(this.transport, this.path, end, options, send);
   }
 
   /** Returns how far a draft has been written, and whether it is still open. */
@@ -595,7 +600,7 @@ export class Context {
   private async call<T>(method: string, path: string, options: OwnRequest, fields = ['version']): Promise<T> {
     const { transport } = this;
     try {
-      return await transport.send<T>(method, this.path + path, options, expecting(...fields));
+      return await sendPinned(this, method, path, options, request => transport.send<T>(method, this.path + path, request, expecting(...fields)));
     } catch (error) {
       // Another process has purged it, or it has expired.
       if (hasCode(error, 'context_not_found')) {
@@ -660,7 +665,7 @@ type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: W
 
 /** Returns the calls that may precede a write. A reply waits for them, so they share its priority. */
 function preparationsOf(chat: Context, transport: Transport, body: object, { signal, timeoutMs, headers }: RequestOptions) {
-  const options = { signal, timeoutMs, headers } as CallOptions;
+  const options = forPin({ signal, timeoutMs, headers } as CallOptions);
   const run = (call: () => Promise<ContextInfo>) => (endsInOutput(body) ? transport.classifier.asBegunWork(chat.id, call) : call());
   return {
     read: () => run(() => chat.info(options)),

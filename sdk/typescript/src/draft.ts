@@ -1,7 +1,7 @@
 /** Shows an answer to all who follow the conversation, while the model writes it. */
 import type { AppendOptions, GuardedOptions } from './context.js';
 import { FastpacaError, expecting } from './errors.js';
-import { randomKey, type CallOptions, type Transport } from './transport.js';
+import { randomKey, type CallOptions, type OwnRequest, type Transport } from './transport.js';
 import type { AppendResponse, NewMessage } from './types.js';
 import { sleep } from './wait.js';
 
@@ -18,6 +18,9 @@ export interface DraftOptions {
    */
   ttlMs?: number;
 }
+
+/** Sends a request for a path below the conversation. Its response must have one of `fields`, or be 204 if there are none. */
+export type DraftCall = (method: string, path: string, request: OwnRequest, fields: string[]) => Promise<any>;
 
 type Timer = ReturnType<typeof setTimeout>;
 
@@ -70,9 +73,10 @@ export class Draft {
 
   constructor(
     private readonly transport: Transport,
-    private readonly contextPath: string,
+    contextPath: string,
     private readonly append: (message: NewMessage, options: GuardedOptions) => Promise<AppendResponse>,
     { key = randomKey(), ttlMs = DEFAULT_TTL_MS }: DraftOptions = {},
+    private readonly call: DraftCall = (method, path, request, fields) => transport.send(method, contextPath + path, request, expecting(...fields)),
   ) {
     this.key = key;
     this.ttlMs = ttlMs;
@@ -105,7 +109,7 @@ export class Draft {
   async discard(options: CallOptions = {}): Promise<void> {
     this.transport.checks.options('discard', options);
     await this.close();
-    await this.transport.send('DELETE', this.path(), options, expecting());
+    await this.call('DELETE', this.path(), options, []);
   }
 
   /**
@@ -123,7 +127,7 @@ export class Draft {
   }
 
   private path(): string {
-    return `${this.contextPath}/drafts/${encodeURIComponent(this.key)}`;
+    return `/drafts/${encodeURIComponent(this.key)}`;
   }
 
   private get length(): number {
@@ -178,7 +182,7 @@ export class Draft {
       const body = { offset: this.offset, ttl_ms: this.ttlMs, ...this.piece(end) };
       try {
         const options = { body, signal: this.calls.signal };
-        const answer = await this.transport.send('POST', this.path(), options, expecting('offset'));
+        const answer = await this.call('POST', this.path(), options, ['offset']);
         this.offset = answer.offset;
         this.sent = end;
         // An older server does not say whether the draft is followed.

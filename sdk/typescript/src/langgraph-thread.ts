@@ -10,6 +10,7 @@ import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './l
 import { withCount } from './langgraph-resent.js';
 import { countSummarized, findRestored, restoredKey } from './langgraph-restored.js';
 import type { Ownership } from './owner.js';
+import { forPin, pin, unpin } from './pin.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
@@ -92,7 +93,7 @@ export class Thread {
 
   /** Drops what the cache holds if the context has changed. Returns whether it exists. */
   async refresh(): Promise<boolean> {
-    const info = await found(this.context.info());
+    const info = await found(this.context.info(this.owner && forPin()));
     const same = info !== undefined && info.created_at === this.info?.created_at && info.last_seq >= this.lastSeq;
     if (!same) {
       [this.lists, this.checkpoints, this.turnRecord] = [[], [], undefined];
@@ -109,6 +110,9 @@ export class Thread {
     }
     [this.version, this.info, this.lastSeq] = [info?.version, info, info?.last_seq ?? 0];
     if (info) this.owner?.check(info);
+    // Another user's thread with this id may have the version that the cache expects.
+    if (info && this.owner) pin(this.context, info, this.owner.fields);
+    else unpin(this.context);
     return info !== undefined;
   }
 

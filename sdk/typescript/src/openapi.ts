@@ -573,6 +573,8 @@ export interface components {
                  */
                 token_estimate: number;
             }[];
+            /** @description With incarnation=true: that of the context. */
+            incarnation?: string;
             /**
              * Format: int64
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.

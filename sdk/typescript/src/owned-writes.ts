@@ -2,6 +2,7 @@
 import type { Context } from './context.js';
 import { hasCode } from './errors.js';
 import type { Ownership, Warn } from './owner.js';
+import { pin } from './pin.js';
 import type { ContextInfo, Owner } from './types.js';
 
 /**
@@ -10,8 +11,10 @@ import type { ContextInfo, Owner } from './types.js';
  */
 const checkedFor = new WeakMap<Context, string>();
 
-export function rememberOwner(context: Context, owner: Owner): void {
+/** Notes that `info`, which was read with `forPin`, has passed the check. */
+export function rememberOwner(context: Context, info: ContextInfo, owner: Owner): void {
   checkedFor.set(context, JSON.stringify(owner));
+  pin(context, info, owner);
 }
 
 /** Makes the next write check again, after the conversation has gone or its metadata has changed. */
@@ -51,7 +54,7 @@ export async function writeAsOwner<T>(context: Context, { ownership, warn, read,
     return writeUnchecked();
   }
   ownership.check(info);
-  rememberOwner(context, ownership.fields);
+  rememberOwner(context, info, ownership.fields);
   return write();
 }
 

@@ -19,7 +19,7 @@ export function checkOwner(info: ContextInfo, owner: Owner, { active = false } =
   if (!hasOwner(info, owner) || (active && info.status !== 'active')) throw notOwned();
 }
 
-function notOwned(): FastpacaError {
+export function notOwned(): FastpacaError {
   return new FastpacaError('no chat of this user has this id', { status: 404, code: 'context_not_found' });
 }
 

@@ -16,6 +16,7 @@ from ._follow import Follower
 from ._network import Network
 from ._owner import check_owner, stored_owner
 from ._pages import PAGE_SIZE, Pages, Params
+from ._pin import pinning
 from ._pool import Pool
 from ._request import path, request
 from ._response import NO_CONTENT
@@ -93,7 +94,8 @@ class AsyncClient:
         """
         wanted = stored_owner(owner)
         context = self.context(id)
-        check_owner(await context.info(), wanted, active=True)
+        with pinning(context, wanted):
+            check_owner(await context.info(), wanted, active=True)
         context._checked_owner = wanted
         return context
 

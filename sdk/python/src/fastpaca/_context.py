@@ -15,6 +15,7 @@ from ._json import plain
 from ._owned_writes import write_with_settings
 from ._owner import check_owner, stored_owner, with_owner_fields
 from ._pages import PAGE_SIZE, Pages, Params
+from ._pin import Pin, pinning, send_pinned
 from ._request import path, request
 from ._response import NO_CONTENT
 from ._transport import Transport
@@ -95,11 +96,13 @@ class AsyncContext:
         # The owner that this handle was last checked for. A client lives much longer than a
         # handle, and another user may get the id after a purge.
         self._checked_owner: Mapping[str, object] | None = None
+        self._pin: Pin | None = None
 
     def with_timeout(self: C, seconds: float) -> C:
         """Returns the same conversation with another time-out for each call, retries included."""
         same = type(self)(self._transport, self.id, seconds)
         same._checked_owner = self._checked_owner
+        same._pin = self._pin
         return same
 
     async def _call(
@@ -116,7 +119,7 @@ class AsyncContext:
         asked = request(method, path("contexts", self.id, *below), params, sent, key)
         expect = _EXPECTED[answers]
         try:
-            return cast(T, await self._transport.call(asked, self._timeout, expect, optional))
+            return cast(T, await send_pinned(self, asked, self._timeout, expect, optional))
         except FastpacaError as error:
             if error.code == "context_not_found":  # another process purged it, or it expired
                 self._transport.windows.forget(self.id)
@@ -156,7 +159,7 @@ class AsyncContext:
         """
         settings = self._transport.checks.creation(owner, settings)
         try:
-            return await self._call(ContextInfo, "POST", "create", body={**settings})
+            info = await self._call(ContextInfo, "POST", "create", body={**settings})
         except FastpacaError as error:
             if error.code != "context_exists" or not error.repeated:
                 raise
@@ -169,7 +172,9 @@ class AsyncContext:
                 for name in {*there["metadata"], *sent}
             ):
                 raise
-            return there
+            info = there
+        self._pin = None
+        return info
 
     async def get_or_create(
         self, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]
@@ -185,8 +190,9 @@ class AsyncContext:
         if owner is None:
             return await self._info_or_create(settings)
         wanted = stored_owner(owner)
-        info = await self._info_or_create(with_owner_fields(settings, wanted))
-        check_owner(info, wanted)
+        with pinning(self, wanted):
+            info = await self._info_or_create(with_owner_fields(settings, wanted))
+            check_owner(info, wanted)
         self._checked_owner = wanted
         return info
 
@@ -250,6 +256,7 @@ class AsyncContext:
     async def purge(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the context permanently, and frees its id."""
         self._checked_owner = None
+        self._pin = None
         if if_version is None:
             return await self._call(Erasure, "POST", "purge")
         # An older server rejects this path. On the other one it would ignore the precondition.
@@ -660,7 +667,8 @@ class AsyncContext:
         """
         key = str(uuid.uuid4() if key is None else key)
         below = path("contexts", self.id, "drafts", key)
-        return AsyncDraft(self._transport, below, key, self._timeout, self.append)
+        send = partial(send_pinned, self)
+        return AsyncDraft(self._transport, below, key, self._timeout, self.append, send)
 
     async def draft_state(self, key: Id) -> DraftState:
         """Says where a draft ends, and whether it is open."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeVar
 from ._json import plain
 from ._owner import Ownership, with_owner_fields
 from ._pages import Params
+from ._pin import pinning
 from ._work import begun_work, ends_in_output
 from .errors import FastpacaError
 from .types import ContextInfo, Settings
@@ -51,14 +52,14 @@ async def write_with_settings(
                 raise
     try:
         # A reply also waits for the check.
-        with begun_work() if ends_in_output(plain(body)) else nullcontext():
-            info = await _read(context, create, settings)
+        priority = begun_work() if ends_in_output(plain(body)) else nullcontext()
+        with priority, pinning(context, owner.fields):
+            owner.check(await _read(context, create, settings))
     except FastpacaError as error:
         if error.code != "forbidden":
             raise
         owner.warn_unchecked()  # the server checks the conversations of a token itself
         return await write_unchecked()
-    owner.check(info)
     context._checked_owner = owner.fields
     return await write(params=params, body=body)
 

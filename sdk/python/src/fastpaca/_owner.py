@@ -37,10 +37,10 @@ def _same(stored: object, wanted: object) -> bool:
 def check_owner(info: ContextInfo, owner: Mapping[str, object], *, active: bool = False) -> None:
     """Fails as for a missing conversation, so that ids cannot be probed."""
     if not has_owner(info, owner) or (active and info["status"] != "active"):
-        raise _not_owned()
+        raise not_owned()
 
 
-def _not_owned() -> FastpacaError:
+def not_owned() -> FastpacaError:
     return FastpacaError(404, "context_not_found", "no chat of this user has this id")
 
 
@@ -96,7 +96,7 @@ class Ownership:
 
     def check_stated(self, info: ContextInfo) -> None:
         if self._names_another(info):
-            raise _not_owned()
+            raise not_owned()
         for name in self._stated:
             if info["metadata"].get(name) is None:
                 self._warn(

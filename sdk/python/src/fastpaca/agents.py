@@ -29,6 +29,7 @@ from ._context import AsyncContext
 from ._fit import Measure, estimate, fit
 from ._foreign import convert_foreign
 from ._owner import stored_owner, with_owner_fields
+from ._pin import pinning
 from ._preview import Candidate
 from ._stand_ins import without_omitted_replies
 from ._work import begun_work
@@ -172,13 +173,14 @@ class FastpacaSession:
         self._exists = False
         if not self._owner:
             return True
-        try:
-            info = await self.context.info()
-        except FastpacaError as error:
-            if error.code != "context_not_found":
-                raise
-            return False
-        self._owner.check(info)
+        with pinning(self.context, self._owner.fields):
+            try:
+                info = await self.context.info()
+            except FastpacaError as error:
+                if error.code != "context_not_found":
+                    raise
+                return False
+            self._owner.check(info)
         self._exists = True
         await self._configure(info)
         return True
@@ -187,8 +189,9 @@ class FastpacaSession:
         """Creates the conversation unless it exists. Fails if it is another user's."""
         settings = settings_for(self.budget_tokens, self._settings)
         owned = with_owner_fields(settings, self._owner.fields)
-        info = await self.context.get_or_create(owner=self._owner.required or None, **owned)
-        self._owner.check_stated(info)
+        with pinning(self.context, self._owner.fields):
+            info = await self.context.get_or_create(owner=self._owner.required or None, **owned)
+            self._owner.check_stated(info)
         await self._configure(info)
         self._exists = True
 

@@ -16,6 +16,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from .._adapters import batches
 from .._foreign import SourceCache
 from .._owner import Ownership, with_owner_fields
+from .._pin import pinning
 from .._preview import Preview
 from .._sync import Context
 from ..errors import FastpacaError
@@ -102,8 +103,10 @@ class Thread:
     def read_info(self) -> ContextInfo:
         """Reads the context, and checks its owner."""
         self._info = None
-        self._info = self.context.info()
-        self._owner.check(self._info)
+        # Another user's thread with this id may have the version that the cache expects.
+        with pinning(getattr(self.context, "_core", None), self._owner.fields):
+            self._info = self.context.info()
+            self._owner.check(self._info)
         return self._info
 
     def forget(self) -> None:
