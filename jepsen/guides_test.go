@@ -46,6 +46,22 @@ func TestAISDKGuide(t *testing.T) {
 	}
 	require.JSONEq(t, `{"erased":0}`, p.shell("curl -s -b user=bob -X DELETE localhost:3000/api/account"))
 
+	// An id that the store rejects names no chat.
+	for _, request := range []string{"a%2Fb", "a%2Fb -X DELETE"} {
+		require.Equal(t, "404", status("localhost:3000/api/chat/"+request), request)
+	}
+	// The title ends with a whole emoji.
+	title := strings.Repeat("a", 59) + "😀"
+	require.Equal(t, "200", status("-b user=eve localhost:3000/api/chat/c4"+strings.Replace(question, "Order A-19", title+" and more", 1)))
+	require.JSONEq(t, `[{"id":"c4","title":"`+title+`"}]`, p.shell("curl -s -b user=eve localhost:3000/api/chats"))
+	// Erasing an account ends its run, which would count for minutes.
+	endless := "curl -sN -m 60 -b user=eve localhost:3000/api/chat/c5" + strings.Replace(question, "Order A-19", "Count", 1)
+	erase := "curl -s -b user=eve -X DELETE localhost:3000/api/account"
+	require.Contains(t, p.shell(endless+" | { read -r first; "+erase+"; cat; }"), "could not be stored")
+
+	// The back end compiles in a strict project. The tutorial's lock file has the compiler.
+	p.shell("npm install --ignore-scripts --prefix ../tutorial && ../tutorial/node_modules/.bin/tsc -p check.json")
+
 	// The store requires the keys, and the application's own key cannot erase.
 	const key = `-H "Authorization: Bearer $FASTPACA_API_KEY" `
 	require.Equal(t, "401", status("localhost:4000/v1/contexts/shop:c2"))

@@ -1,10 +1,10 @@
 import { serve } from '@hono/node-server';
 import { serveStatic } from '@hono/node-server/serve-static';
-import { isStepCount, streamText, tool } from 'ai';
+import { isStepCount, isTextUIPart, streamText, tool } from 'ai';
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { createClient, FastpacaError } from '@fastpaca/fastpaca';
-import { answerChat, loadChat, resumeChat, stopChat } from '@fastpaca/fastpaca/ai';
+import { answerChat, loadChat, resumeChat, stopChat, type ChatRequest } from '@fastpaca/fastpaca/ai';
 import { model } from './model';
 import { userOf } from './session';
 
@@ -28,8 +28,8 @@ const providerOptions = { openai: { store: false } };
 
 const app = new Hono();
 app.post('/api/chat/:id', async c => {
-  const request = { ...(await c.req.json()), id: idOf(c) };
-  const title = request.message?.parts?.[0]?.text?.slice(0, 60);
+  const request = { ...(await c.req.json<ChatRequest>()), id: idOf(c) };
+  const title = request.message?.parts?.find(isTextUIPart)?.text?.match(/.{1,60}/u)?.[0];
   const context = { policy: { strategy: 'budget', config: { keep_first: 1 } }, metadata: { title } } as const;
   return answerChat(
     request,
@@ -60,7 +60,8 @@ app.delete('/api/account', async c => {
 });
 
 app.onError((error, c) => {
-  if (error instanceof FastpacaError && error.code === 'context_not_found') return c.json({ error: 'no such chat' }, 404);
+  const isMissing = error instanceof FastpacaError && ['context_not_found', 'invalid_context_id'].includes(error.code);
+  if (isMissing) return c.json({ error: 'no such chat' }, 404);
   console.error(error);
   return c.json({ error: 'internal error' }, 500);
 });
