@@ -111,6 +111,9 @@ func (l *logins) reread(currentURL func() (string, error)) error {
 	if err != nil {
 		return err
 	}
+	if readsPipe(url) { // the first parse has emptied it, and another would wait forever
+		return nil
+	}
 	parsed, err := parseURL(url)
 	if err != nil {
 		return err

@@ -87,7 +87,9 @@ func openStore(cfg *archiveSettings, env func(string) (string, bool)) (archive.R
 			return nil, err
 		}
 		c.Access, c.Secret, c.Session = keys.Access, keys.Secret, keys.Session
-		c.CurrentKeys = func() (s3.Keys, error) { return readS3Keys(env) }
+		if !hasPipedS3Key(env) {
+			c.CurrentKeys = func() (s3.Keys, error) { return readS3Keys(env) }
+		}
 		c.LoginRead = cfg.loginReporter()
 		return s3.Open(c)
 	}
