@@ -77,9 +77,7 @@ func ClientOfAll(cmd *cli.Command) (*client.Client, error) {
 			return nil, cmdline.Usagef("--addr %q is not the URL of a node, such as http://127.0.0.1:4000", cmd.String("addr"))
 		}
 		if u.Scheme == "https" {
-			if err := trustClusterCA(); err != nil {
-				return nil, err
-			}
+			trustClusterCAOnce(cmd.Root().ErrWriter)
 		}
 		below := strings.TrimSuffix(strings.TrimRight(u.EscapedPath(), "/"), "/v1") // of a proxy
 		nodes = append(nodes, u.Scheme+"://"+u.Host+strings.TrimRight(below, "/"))

@@ -5,11 +5,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"strings"
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/pipe"
 	"github.com/fastpaca/context-store/internal/utf"
 )
 
@@ -23,17 +25,33 @@ func localURL(env func(string) string) string {
 	return "https://" + cmp.Or(env("FASTPACA_ADVERTISE"), strings.TrimPrefix(plain, "http://"))
 }
 
+var clusterCAOnce sync.Once
+
+// trustClusterCAOnce only warns of a CA that it cannot read. The variable may be meant for a server
+// with other permissions, while the command's address needs no more than the system's CAs.
+func trustClusterCAOnce(stderr io.Writer) {
+	clusterCAOnce.Do(func() {
+		err := trustClusterCA()
+		if err != nil {
+			fmt.Fprintf(stderr, "warning: FASTPACA_CLUSTER_TLS_CA: %v; only the system's CAs are trusted\n", err)
+		}
+	})
+}
+
 // trustClusterCA makes the command trust FASTPACA_CLUSTER_TLS_CA beside the system's CAs. It changes
 // http.DefaultTransport, of which all clients of the commands are copies.
-var trustClusterCA = sync.OnceValue(func() error {
+func trustClusterCA() error {
 	path := os.Getenv("FASTPACA_CLUSTER_TLS_CA")
 	transport, ok := http.DefaultTransport.(*http.Transport)
 	if path == "" || !ok {
 		return nil
 	}
+	if pipe.Is(path) { // its content is for the server, and may be gone
+		return fmt.Errorf("%s is not a regular file", path)
+	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("FASTPACA_CLUSTER_TLS_CA: %w", err)
+		return err
 	}
 	pool, err := x509.SystemCertPool()
 	if err != nil {
@@ -42,4 +60,4 @@ var trustClusterCA = sync.OnceValue(func() error {
 	pool.AppendCertsFromPEM(utf.CutMark(text))
 	transport.TLSClientConfig = &tls.Config{RootCAs: pool}
 	return nil
-})
+}
