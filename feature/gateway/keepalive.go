@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -11,6 +12,10 @@ import (
 // keepAliveAfter is the silence after which a stream gets a filler. Proxies close a connection
 // that is silent for 50 or 60 s, and the manual asks them for more than 30 s.
 const keepAliveAfter = 25 * time.Second
+
+// defaultReadTimeout is that of the official Python SDKs. The upstream's client ends a silence of
+// this length itself, so fillers hide no stalled model from a caller that waits as long.
+const defaultReadTimeout = 10 * time.Minute
 
 // A filler carries no event. Neither form suits every client.
 const (
@@ -36,9 +41,22 @@ type keepAlive struct {
 	betweenEvents bool
 }
 
-// startKeepAlive sends fillers until stop is called, unless the operator has turned them off.
+// hasShortReadTimeout reports whether the caller has lowered its SDK's timeout between two reads,
+// which each filler would restart. Only the Python SDKs announce one. X-Stainless-Timeout is none:
+// in TypeScript it ends with a stream's headers, and in Go it limits the whole request.
+func hasShortReadTimeout(header http.Header) bool {
+	announced := header.Get("X-Stainless-Read-Timeout")
+	if announced == "" {
+		return false
+	}
+	seconds, err := strconv.ParseFloat(announced, 64)
+	return err == nil && seconds > 0 && seconds < defaultReadTimeout.Seconds()
+}
+
+// startKeepAlive sends fillers until stop is called, unless the operator has turned them off, or
+// the caller watches for silence.
 func (x *exchange) startKeepAlive() (stop func()) {
-	if x.NoKeepAlive {
+	if x.NoKeepAlive || hasShortReadTimeout(x.request.Header) {
 		return func() {}
 	}
 	k := &x.keepAlive

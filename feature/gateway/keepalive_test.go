@@ -122,3 +122,41 @@ func TestKeepAliveCanBeTurnedOff(t *testing.T) {
 		require.False(t, strings.Contains(stream, "\n\n\n"), stream)
 	})
 }
+
+func TestChosenReadTimeoutSeesTheSilence(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		f := func(header, seconds string, wantFillers bool) {
+			t.Helper()
+			for _, turn := range [][]string{nil, {"X-Fastpaca-Context", header + seconds}} {
+				g.Next(thinkHalfway)
+				_, silence := g.readStream(chat, request(chat, streamed, "q"), append(turn, header, seconds)...)
+				require.Equal(t, wantFillers, silence < allowedSilence, "%s: %s", header, seconds)
+			}
+		}
+		const read = "X-Stainless-Read-Timeout"
+		f(read, "30", false)
+		f(read, "45.5", false)
+		f(read, "599", false)
+		f(read, "600", true) // the default of the Python SDKs
+		f(read, "3600.0", true)
+		f(read, "None", true)
+		f(read, "0", true)
+		f("X-Stainless-Timeout", "30", true) // no limit between reads in TypeScript and Go
+	})
+}
+
+func TestStalledModelFailsAtTheDefaultReadTimeout(t *testing.T) {
+	const defaultTimeout = 600 * time.Second
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.Next(func(r *testnode.Reply) {
+			r.Delta("Half")
+			time.Sleep(defaultTimeout + time.Minute)
+		})
+		began := time.Now()
+		stream, silence := g.readStream(chat, request(chat, streamed, "q"), "X-Stainless-Read-Timeout", "600")
+		require.Less(t, silence, allowedSilence)
+		require.InDelta(t, defaultTimeout, time.Since(began), float64(time.Second))
+		require.Contains(t, stream, `"error"`)
+		time.Sleep(time.Minute) // for the provider to return
+	})
+}
