@@ -207,3 +207,29 @@ func TestClosingBlockIsNoCompaction(t *testing.T) {
 		})
 	})
 }
+
+func TestFullFollowsNoSideRequest(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.sample("full", func(g *rig, path, id string) {
+			var history []string
+			ask := func(prompt string) {
+				history = append(history, fmt.Sprint("q", g.Count()))
+				reply, _ := g.instructed(path, id, "full", prompt, nil, history...)
+				history = append(history, reply)
+			}
+			for range 3 {
+				ask(agentPrompt)
+			}
+			g.instructed(path, id, "full", "You write titles.", nil, slices.Concat(history[:2], history[4:], []string{"A title?"})...)
+			ask(agentPrompt)
+			require.Equal(g.T, history, g.shown(id))
+
+			// A deletion that comes with a lasting change of the prompt is stored one turn later.
+			ask(agentPrompt)
+			history = slices.Delete(history, 2, 4)
+			ask("You sell cars.")
+			ask("You sell cars.")
+			require.Equal(g.T, history, g.shown(id))
+		})
+	})
+}

@@ -82,6 +82,7 @@ func TestConversationInALinkedContextIsShown(t *testing.T) {
 		nothing := func([]string) {}
 		shownAtLast, hidden := []any{true, true, "thread"}, []any{true, true, true}
 
+		g.Next(func(r *testnode.Reply) { r.Say("Node.js basics") })
 		send("titled", false, "TITLE", "A title, please.")
 		require.Equal(t, shownAtLast, thread("titled", false, "SELL", nil, nothing))
 
@@ -92,9 +93,12 @@ func TestConversationInALinkedContextIsShown(t *testing.T) {
 		send("agent", true, "CODE", "The task.")
 		require.Equal(t, hidden, thread("agent", true, "EXPLORE", nil, nothing), "a sub-agent in the first exchange")
 
-		g.Next(func(r *testnode.Reply) { r.Say(strings.Repeat("We are sorry about your order. ", 5)) })
-		send("reviewed", false, "HELP", "I want a refund.")
-		require.Equal(t, hidden, thread("reviewed", false, "REVIEW", nil, nothing), "a reviewer of the first exchange")
+		for i, reply := range []string{strings.Repeat("we are sorry about your order ", 6), "Let me check that.", "Sure! 😊", "好的。"} {
+			id := fmt.Sprint("reviewed", i)
+			g.Next(func(r *testnode.Reply) { r.Say(reply) })
+			send(id, false, "HELP", "I want a refund.")
+			require.Equal(t, hidden, thread(id, false, "REVIEW", nil, nothing), "a reviewer of the reply %q", reply)
+		}
 
 		thread("chat", false, "SELL", nil, nothing)
 		require.Equal(t, hidden, thread("chat", false, "GRADE", nil, nothing), "a side thread of a longer chat")

@@ -39,6 +39,12 @@ func (t *start) followHistory(log *storedLog, match *Result, a *amendment) (comp
 	// The client cannot have known the turn that it has waited for.
 	found := findChanges(t.inputPrints(), log, match, t.out.Overlapped, f)
 	all := len(found.hidden) + len(found.edits)
+	// A request for a title may have only a part of the history. If the new instructions stay, the next turn
+	// stores the changes.
+	if all > 0 && t.interruptsPrompt() {
+		match.History = Differs
+		return false
+	}
 	// A message of Anthropic's that has joined a purged one is stored without those blocks.
 	found.edits = slices.DeleteFunc(found.edits, func(c change) bool { return t.out.Merged[c.index] > 0 })
 	f.postponeChurn(&found)

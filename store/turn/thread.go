@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/fastpaca/context-store/store/turn/record"
@@ -12,6 +13,9 @@ import (
 // maxTitleLetters bounds a reply that may be a title. After a longer one, the context is a chat, and a thread
 // with other instructions is the application's own, which its user must not see.
 const maxTitleLetters = 120
+
+// sentenceEnd does not match within a name such as Node.js.
+var sentenceEnd = regexp.MustCompile(`[.!?](\s|$)|[…。！？؟।]`)
 
 // describeParent sets Window.MayContinue for a Side request.
 func (t *start) describeParent(match *Result) {
@@ -58,9 +62,22 @@ func (t *start) openingKey() uint64 {
 	return Key([2]uint64{t.log().identity, hash})
 }
 
+// endsWithTitle reports whether the newest reply is short, and no sentence such as "Let me check that."
 func (t *start) endsWithTitle() bool {
 	stored := storedEntries(t.log())
-	return stored.get(0).letters <= maxTitleLetters
+	reply := stored.get(0)
+	return reply.reply && reply.letters <= maxTitleLetters && !sentenceEnd.Match(t.log().FirstText(reply.at))
+}
+
+// interruptsPrompt reports whether the newest two turns have the same instructions, and the request has others.
+func (t *start) interruptsPrompt() bool {
+	var prompts []uint16
+	t.eachRecord(t.out.LastSeq+1, func(_ uint64, r *record.Record) bool {
+		prompts = append(prompts, r.Prompt)
+		return len(prompts) < 2
+	})
+	isSteady := len(prompts) == 2 && prompts[0] == prompts[1]
+	return isSteady && !t.followsOwnPrompt()
 }
 
 // describeThread sets Window.Resumed for a turn of a linked context.

@@ -21,6 +21,7 @@ const (
 	noteAfterSide                             // a note has followed a side request in the conversation's context
 	sharedNoReply                             // a history has had no reply with the text that the store shows
 	summarizedOne                             // the client's summary has stood for a single question
+	revisedWithPrompt                         // a changed history has come with a new prompt
 	restarted                                 // the node has lost what it had in memory
 )
 
@@ -34,6 +35,10 @@ func (c *chat) noteHistory() {
 	sent := c.tab[c.firstSent():]
 	if !slices.ContainsFunc(sent, func(e exchange) bool { return !e.omitted }) {
 		c.situations |= quotedNoReply
+	}
+	isRevised := c.revised || c.has(addsRetrieved|shortens) || slices.ContainsFunc(sent, func(e exchange) bool { return e.omitted })
+	if isRevised && c.tab[len(c.tab)-1].prompt != c.prompt {
+		c.situations |= revisedWithPrompt
 	}
 	isShared := func(e exchange) bool {
 		isChanged := e.omitted || e.shortened || e.cutShort || c.unsynced[e.reply] > 0
@@ -174,6 +179,11 @@ var causes = []cause{
 		name:    "other-prompt",
 		why:     "Ambiguous: an edit or regeneration with another system prompt may be a guardrail, so it goes to a linked context.",
 		applies: func(c *chat) bool { return c.met(replacedWithPrompt) },
+	},
+	{
+		name: "new-prompt", checks: []check{differs, storedRejected, forgotten, readDeleted, recallUnused, summaryUnused},
+		why:     "Ambiguous: with full, a changed history with a new system prompt may be a side request, so the next turn stores the change.",
+		applies: func(c *chat) bool { return c.mode == full && c.met(revisedWithPrompt) },
 	},
 	{
 		name: "summary-of-one", checks: []check{lost},

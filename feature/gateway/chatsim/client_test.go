@@ -227,7 +227,9 @@ func (c *chat) afterTurn() {
 
 func (c *chat) askTitle() {
 	c.log("the client requests a title")
-	c.sendSide(request{prompt: "You write titles.", messages: []message{c.say("user", c.newMark(side))}})
+	asked := c.say("user", c.newMark(side))
+	title := message{role: "assistant", text: c.newMark(side).text()}
+	c.sendSide(request{prompt: "You write titles.", messages: []message{asked}, reply: title})
 }
 
 func (c *chat) runSubagent() {
