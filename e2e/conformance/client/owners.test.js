@@ -247,3 +247,23 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
     });
   }
 }
+
+test('a keyed write with an owner repeats one of 0.10.0', async () => {
+  const owner = newOwner();
+  const id = await newChat(owner);
+  const options = { create: true, idempotencyKey: 'job-1' };
+  // That release sent the settings without their owner.
+  await admin.conversation(id).upsert([message], { ...options, context: { budget: 5000 } });
+  const repeated = await admin.conversation(id).upsert([message], { ...options, context: { owner, budget: 5000 } });
+  assert.equal(repeated.deduplicated, true);
+});
+
+test('a handle asks only once with a token that may not read', async () => {
+  const owner = newOwner();
+  const id = await newChat(owner);
+  const { token } = await admin.createToken({ contexts: [id], scopes: ['append'] });
+  const { client, requests } = watched({ apiKey: token });
+  const chat = client.conversation(id);
+  for (let n = 0; n < 3; n++) await chat.append(message, { create: true, context: { owner } });
+  assert.deepEqual(requests.map(request => request.split(' ')[0]), ['GET', 'POST', 'POST', 'POST']);
+});

@@ -15,6 +15,7 @@ from stage import URLS
 from fastpaca import AsyncClient, AsyncContext, FastpacaError, FastpacaWarning
 from fastpaca._transport import Transport
 from fastpaca.agents import FastpacaSession
+from fastpaca.types import Appended
 
 SHARED = Path(__file__).parent / "../../../client/testdata"
 MESSAGE = {"id": "m", "role": "user", "content": "salary"}
@@ -121,6 +122,44 @@ class Owners(unittest.IsolatedAsyncioTestCase):
         token = await self.client().create_token([chat.id], scopes=["append"])
         browser = self.client(api_key=token["token"]).context(chat.id)
         await outcome(browser.append, MESSAGE, create=True, settings={"owner": U7})
+        self.assertEqual((await chat.info())["last_seq"], 2)
+
+    async def test_a_handle_asks_only_once_with_a_token_that_may_not_read(self) -> None:
+        chat = await self.new_chat(U7)
+        token = await self.client().create_token([chat.id], scopes=["append"])
+        browser = self.client(api_key=token["token"]).context(chat.id)
+        await outcome(browser.append, MESSAGE, create=True, settings={"owner": U7})
+        for handle in (browser, browser.with_timeout(20)):
+            with mock.patch.object(
+                Transport, "call", autospec=True, side_effect=Transport.call
+            ) as call:
+                await handle.append(MESSAGE, create=True, settings={"owner": U7})
+            self.assertEqual(call.call_count, 1)
+
+    async def test_a_keyed_write_repeats_one_of_0_10_0(self) -> None:
+        settings: Any = {"owner": U7, "token_budget": 5000}
+        for has_token in (False, True):
+            chat = await self.new_chat(U7)
+            record = (await chat.window(record=True))["record"]
+            reply = {"role": "assistant", "content": "Hi"}
+            # That release sent the settings unchanged, and before the record.
+            body = {"message": reply, "context": settings, "record": record}
+            token = await self.client().create_token([chat.id], scopes=["append"])
+            login = {"api_key": token["token"]} if has_token else {}
+            old, job = (self.client(**login).context(chat.id) for _ in range(2))
+            sent: Any = {"params": {"create": True}, "body": body, "key": "k"}
+            await outcome(old._call, Appended, "POST", "messages", **sent)
+            result = await outcome(
+                job.append, reply, create=True, key="k", settings=settings, record=record
+            )
+            self.assertEqual(result, "warns" if has_token else "works")
+            self.assertEqual((await chat.info())["last_seq"], 2)
+
+    async def test_messages_from_a_generator(self) -> None:
+        # The SDK of OpenAI Agents has loaded pydantic, which converts generators.
+        chat = self.client().context(uuid.uuid4())
+        messages: Any = (ITEM for _ in range(2))
+        await chat.append_all(messages, create=True, settings={"owner": U7})
         self.assertEqual((await chat.info())["last_seq"], 2)
 
     async def test_a_browser_token_starts_a_chat_whose_settings_name_an_owner(self) -> None:

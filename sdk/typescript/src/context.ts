@@ -613,15 +613,16 @@ export class Context {
 
   private save<T>(name: string, path: string, body: object, saveOptions: SaveOptions & OwnRequest, method = 'POST'): Promise<T> {
     const { ifVersion, create, context, ...options } = saveOptions;
-    const send = (creates: boolean | undefined, settings: ContextConfig | undefined) =>
+    // The server compares the body of a repeated key, so it has the settings even if it cannot create.
+    const send = (creates: boolean | undefined) =>
       this.call<T>(method, path, {
         ...options,
         query: { create: creates || undefined, ...options.query },
-        body: { ...body, if_version: ifVersion, context: settings && settingsOf(settings) },
+        body: { ...body, if_version: ifVersion, context: context && settingsOf(context) },
       });
     const warn = this.transport.checks.warner(name);
     const ownership = Ownership.of(undefined, context, warn);
-    if (!ownership) return send(create, context);
+    if (!ownership) return send(create);
     const owned = withOwnerFields(context, ownership.fields);
     const { read, make } = preparationsOf(this, this.transport, body, options);
     return writeAsOwner(this, {
@@ -629,8 +630,8 @@ export class Context {
       warn,
       read,
       make: create ? () => make(owned) : undefined,
-      write: () => send(false, undefined),
-      writeUnchecked: () => send(create, context),
+      write: () => send(false),
+      writeUnchecked: () => send(create),
     });
   }
 

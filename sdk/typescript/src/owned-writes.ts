@@ -10,6 +10,8 @@ import type { ContextInfo, Owner } from './types.js';
  * for that handle. A client lives much longer, and another user may get the id after a purge.
  */
 const checkedFor = new WeakMap<Context, string>();
+/** The owner that each handle's token was not allowed to check, as JSON. */
+const forbiddenFor = new WeakMap<Context, string>();
 
 /** Notes that `info`, which was read with `forPin`, has passed the check. */
 export function rememberOwner(context: Context, info: ContextInfo, owner: Owner): void {
@@ -20,6 +22,7 @@ export function rememberOwner(context: Context, info: ContextInfo, owner: Owner)
 /** Makes the next write check again, after the conversation has gone or its metadata has changed. */
 export function forgetOwner(context: Context): void {
   checkedFor.delete(context);
+  forbiddenFor.delete(context);
 }
 
 interface OwnedWrite<T> {
@@ -37,7 +40,9 @@ interface OwnedWrite<T> {
 
 /** Sends a write unless the conversation is another user's. Only the first write of a handle takes another request. */
 export async function writeAsOwner<T>(context: Context, { ownership, warn, read, make, write, writeUnchecked }: OwnedWrite<T>): Promise<T> {
-  if (checkedFor.get(context) === JSON.stringify(ownership.fields)) {
+  const owner = JSON.stringify(ownership.fields);
+  if (forbiddenFor.get(context) === owner) return writeUnchecked();
+  if (checkedFor.get(context) === owner) {
     try {
       return await write();
     } catch (error) {
@@ -51,6 +56,7 @@ export async function writeAsOwner<T>(context: Context, { ownership, warn, read,
     if (!hasCode(error, 'forbidden')) throw error;
     // The server checks the conversations of a token itself. A browser's token creates one only with a write.
     warn('cannot check context.owner, because its token may not read or create the conversation');
+    forbiddenFor.set(context, owner);
     return writeUnchecked();
   }
   ownership.check(info);

@@ -96,12 +96,15 @@ class AsyncContext:
         # The owner that this handle was last checked for. A client lives much longer than a
         # handle, and another user may get the id after a purge.
         self._checked_owner: Mapping[str, object] | None = None
+        # The owner that this handle's token was not allowed to check.
+        self._forbidden_owner: Mapping[str, object] | None = None
         self._pin: Pin | None = None
 
     def with_timeout(self: C, seconds: float) -> C:
         """Returns the same conversation with another time-out for each call, retries included."""
         same = type(self)(self._transport, self.id, seconds)
         same._checked_owner = self._checked_owner
+        same._forbidden_owner = self._forbidden_owner
         same._pin = self._pin
         return same
 
@@ -306,9 +309,9 @@ class AsyncContext:
         A call with the same `key` appends nothing twice, also in another process. With the `record`
         of the window that the message answers, the console shows what the model saw.
         """
-        body = {"message": message, "if_version": if_version, "record": record}
+        body = {"message": message, "if_version": if_version, "context": settings, "record": record}
         write = partial(self._call, Appended, "POST", "messages", key=key)
-        return await write_with_settings(self, write, body, create, settings)
+        return await write_with_settings(self, write, body, create)
 
     async def append_all(
         self,
@@ -321,9 +324,14 @@ class AsyncContext:
         record: Mapping[str, object] | None = None,
     ) -> AppendedAll:
         """Appends up to 1000 messages: all of them or none."""
-        body = {"messages": messages, "if_version": if_version, "record": record}
+        body = {
+            "messages": messages,
+            "if_version": if_version,
+            "context": settings,
+            "record": record,
+        }
         write = partial(self._call, AppendedAll, "POST", "messages", key=key)
-        return await write_with_settings(self, write, body, create, settings)
+        return await write_with_settings(self, write, body, create)
 
     async def import_all(self, messages: Sequence[NewMessage]) -> AppendedAll:
         """Appends messages of another store, which keep their seq and inserted_at."""
@@ -415,9 +423,9 @@ class AsyncContext:
     ) -> Put:
         """Appends a message, or replaces the one with the same id, such as an answer that grows."""
         sent = message if isinstance(message, Mapping) else plain(message)
-        body = {"message": sent, "if_version": if_version}
+        body = {"message": sent, "if_version": if_version, "context": settings}
         write = partial(self._call, Put, "PUT", "messages", str(sent["id"]), key=key)
-        return await write_with_settings(self, write, body, create, settings)
+        return await write_with_settings(self, write, body, create)
 
     async def upsert(
         self,
@@ -434,9 +442,10 @@ class AsyncContext:
             "messages": messages,
             "on_same_id": None if replace else "skip",
             "if_version": if_version,
+            "context": settings,
         }
         write = partial(self._call, PutAll, "POST", "messages", "upsert", key=key)
-        return await write_with_settings(self, write, body, create, settings)
+        return await write_with_settings(self, write, body, create)
 
     async def rewrite(
         self,
@@ -543,9 +552,9 @@ class AsyncContext:
         reading["record"] = True if record else None
         batch = messages if isinstance(messages, Sequence) else [messages]
         earlier = record if isinstance(record, Mapping) else None
-        body = {"messages": batch, "if_version": if_version, "record": earlier}
-        write = partial(self._call, AppendedAll, "POST", "messages", key=key, optional=reading)
-        appended = await write_with_settings(self, write, body, create, settings, reading)
+        body = {"messages": batch, "if_version": if_version, "context": settings, "record": earlier}
+        write = partial(self._call, AppendedAll, "POST", "messages", key=key)
+        appended = await write_with_settings(self, write, body, create, reading)
         fields = cast(dict[str, Any], appended)
         fields.pop("window_error", None)
         response = fields.pop("window", None)

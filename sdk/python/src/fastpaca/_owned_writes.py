@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import nullcontext
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from ._json import plain
 from ._owner import Ownership, with_owner_fields
@@ -25,43 +25,47 @@ async def write_with_settings(
     write: Callable[..., Awaitable[T]],
     body: Mapping[str, object],
     create: bool,
-    settings: Settings | None,
     params: Params | None = None,
 ) -> T:
     """Calls `write` with `params` and `body`, unless the conversation is another user's.
 
-    Only the first write of a handle takes another request for that.
+    Only the first write of a handle takes another request for that. The settings, the body's
+    "context", are sent unchanged, because the server compares the body of a repeated key.
     """
     checks, warn = context._transport.checks, context._transport.warnings.once
+    settings = cast("Settings | None", body["context"])
     owner = Ownership(stated=checks.owner_in(settings), warn=warn)
     if isinstance(settings, Mapping) and "owner" in settings:
         settings = with_owner_fields(settings, owner.fields)
     checks.settings(settings)
+    if owner:
+        body = plain(body)  # it is read more than once, and may have a generator
 
-    def write_unchecked() -> Awaitable[T]:
-        creating = {"create": create or None, **(params or {})}
-        return write(params=creating, body={**body, "context": settings})
+    def send(*, creates: bool) -> Awaitable[T]:
+        query = {"create": creates or None, **(params or {})}
+        return write(params=query, body=body, optional=["owner", *(params or {})])
 
-    if not owner:
-        return await write_unchecked()
+    if not owner or context._forbidden_owner == owner.fields:
+        return await send(creates=create)
     if context._checked_owner == owner.fields:
         try:
-            return await write(params=params, body=body)
+            return await send(creates=False)
         except FastpacaError as error:
             if not create or error.code != "context_not_found":
                 raise
     try:
         # A reply also waits for the check.
-        priority = begun_work() if ends_in_output(plain(body)) else nullcontext()
+        priority = begun_work() if ends_in_output(body) else nullcontext()
         with priority, pinning(context, owner.fields):
             owner.check(await _read(context, create, settings))
     except FastpacaError as error:
         if error.code != "forbidden":
             raise
         owner.warn_unchecked()  # the server checks the conversations of a token itself
-        return await write_unchecked()
+        context._forbidden_owner = owner.fields
+        return await send(creates=create)
     context._checked_owner = owner.fields
-    return await write(params=params, body=body)
+    return await send(creates=False)
 
 
 async def _read(context: AsyncContext, create: bool, settings: Settings | None) -> ContextInfo:
