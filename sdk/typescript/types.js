@@ -10,6 +10,8 @@ schemas.Message.properties.id.type = 'string';
 // Released programs compile with any field of a chunk, since its type was never.
 const draftEvent = schemas.Event.oneOf.find(event => event.properties?.chunks);
 delete draftEvent.properties.chunks.items.additionalProperties;
+// The same holds for a rendered message, as in result.window.messages[0].role.
+delete schemas.RenderedWindow.properties.messages.items.additionalProperties;
 // Types of paths repeat those of the bodies; the client's methods have their own.
 const types = await openapiTS({
   openapi: description.openapi,

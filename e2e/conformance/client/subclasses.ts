@@ -1,6 +1,6 @@
 // Overrides and mocks with the signatures of 0.9.0 compile. Nothing here runs.
 import { Context, FastpacaClient } from '@fastpaca/fastpaca';
-import type { AgeFilter, CallOptions, PurgeFilter, PurgePreview, PurgeReceipt } from '@fastpaca/fastpaca';
+import type { AgeFilter, AppendResponse, CallOptions, PurgeFilter, PurgePreview, PurgeReceipt } from '@fastpaca/fastpaca';
 
 declare const receipt: PurgeReceipt;
 
@@ -33,3 +33,6 @@ export const receipts: Promise<PurgeReceipt>[] = [
 ];
 // @ts-expect-error It may be a preview.
 export const unsure: Promise<PurgeReceipt> = client.purgeContexts(filter, { dryRun });
+
+declare const appended: AppendResponse;
+export const role: string | undefined = appended.window?.messages[0]?.role;

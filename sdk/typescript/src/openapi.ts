@@ -786,9 +786,7 @@ export interface components {
             /** @description The system prompt, for providers that take it separately: anthropic, bedrock and gemini. Absent if there is none. */
             system?: unknown;
             /** @description Messages in the provider's format. */
-            messages: {
-                [key: string]: unknown;
-            }[];
+            messages: Record<string, never>[];
             omitted?: components["schemas"]["Omitted"];
             seqs?: components["schemas"]["Seqs"];
             /**
