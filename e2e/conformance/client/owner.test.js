@@ -13,9 +13,11 @@ import { all, baseUrl, chatGraph, client } from '../langgraph/rig.js';
 const item = { role: 'user', content: 'Hi' };
 const say = id => ({ id, role: 'user', parts: [{ type: 'text', text: 'Hi' }] });
 const noReply = () => ReadableStream.from([]);
+/** For savers with an owner from a context function, which causes a warning. */
+const quiet = createClient({ baseUrl, onWarning() {} });
 const sharedSavers = {
   owner: new FastpacaSaver({ client, prefix: '', owner: config => config.configurable.owner }),
-  context: new FastpacaSaver({ client, prefix: '', context: (_, config) => config.configurable.context }),
+  context: new FastpacaSaver({ client: quiet, prefix: '', context: (_, config) => config.configurable.context }),
 };
 
 /** Throws the error that a browser would get. */
@@ -126,7 +128,7 @@ for (const [name, callsOf] of Object.entries(adapters)) {
 }
 
 test('a function for the settings may expect the config of a run', async () => {
-  const saver = new FastpacaSaver({ client, context: (_, config) => ({ owner: { user: config.configurable.login.id } }) });
+  const saver = new FastpacaSaver({ client: quiet, context: (_, config) => ({ owner: { user: config.configurable.login.id } }) });
   const thread_id = crypto.randomUUID();
   await chatGraph(saver).invoke({ messages: 'Hi' }, { configurable: { thread_id, login: { id: 'u7' } } });
   await assert.rejects(saver.deleteThread(thread_id, { dryRun: true }), /has sent nothing/);
@@ -134,6 +136,59 @@ test('a function for the settings may expect the config of a run', async () => {
   assert.ok(await saver.getTuple({ configurable: { thread_id } }));
   await saver.deleteThread(thread_id);
   assert.equal(await saver.getTuple({ configurable: { thread_id } }), undefined);
+});
+
+test('a function for the settings without an owner runs only when a thread is created', async () => {
+  const thread_id = crypto.randomUUID();
+  let calls = 0;
+  const context = () => ({ metadata: { number: ++calls } });
+  const first = new FastpacaSaver({ client, prefix: '', context });
+  const restarted = new FastpacaSaver({ client, prefix: '', context });
+  for (const saver of [first, first, restarted]) await chatGraph(saver).invoke({ messages: 'Hi' }, { configurable: { thread_id } });
+  assert.equal(calls, 1);
+  assert.deepEqual((await client.conversation(thread_id).info()).metadata, { number: 1 });
+});
+
+test('a function may hand the settings of each thread over once', async () => {
+  for (const settings of [{ metadata: { user: 'u7' } }, { owner: { user: 'u7' } }]) {
+    const ids = [crypto.randomUUID(), crypto.randomUUID()];
+    const pending = new Map(ids.map(id => [id, { ...settings, ttlSeconds: 3600 }]));
+    const context = id => {
+      const found = pending.get(id);
+      pending.delete(id);
+      return found ?? {};
+    };
+    const graph = chatGraph(new FastpacaSaver({ client: quiet, prefix: '', context }));
+    for (const thread_id of [...ids, ...ids]) {
+      await graph.invoke({ messages: 'Hi' }, { configurable: { thread_id } });
+      const { metadata, ttl_seconds } = await client.conversation(thread_id).info();
+      assert.deepEqual([metadata, ttl_seconds], [{ user: 'u7' }, 3600]);
+    }
+  }
+});
+
+test("a function's first owner causes a warning, and checks of other savers' threads", async () => {
+  const warnings = [];
+  const watched = createClient({ baseUrl, onWarning: text => warnings.push(text) });
+  const saver = new FastpacaSaver({ client: watched, prefix: '', context: () => ({ owner: { user: 'u8' } }) });
+  const [theirs, own] = [crypto.randomUUID(), crypto.randomUUID()];
+  await adapters.FastpacaSaver(theirs, { owner: { user: 'u7' } })[0]();
+  await callsOfSaver(saver, own)[0]();
+  assert.match(warnings.join(), /only after it has created a thread/);
+  for (const call of callsOfSaver(saver, theirs)) await assert.rejects(call, { code: 'context_not_found' }, String(call));
+});
+
+test('a deleted chat gets its response even if onError throws', async () => {
+  const id = crypto.randomUUID();
+  await ai.saveChat({ id, messages: [say('a')] }, { client });
+  await client.deleteContext(id);
+  const rethrow = error => {
+    throw error;
+  };
+  for (const onError of [rethrow, async error => rethrow(error)]) {
+    const response = await ai.answerChat({ id, message: say('b') }, noReply, { client, onError });
+    assert.equal(response.status, 409);
+  }
 });
 
 test('a browser gets no route or advice for a deleted chat', async () => {

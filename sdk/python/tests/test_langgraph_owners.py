@@ -4,6 +4,7 @@ import unittest
 import uuid
 from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
 from langchain_core.messages import HumanMessage
 from langgraph.checkpoint.base import empty_checkpoint
@@ -71,8 +72,10 @@ class Owners(unittest.TestCase):
     def test_a_thread_without_an_owner(self) -> None:
         id = str(uuid.uuid4())
         calls_of(self.saver(), id, "u7")[0]()
+        saver = self.saver(settings_of)
+        calls_of(saver, str(uuid.uuid4()), "u7")[0]()  # shows that the function names owners
         with self.assertWarnsRegex(FastpacaWarning, 'lacks "user"'):
-            for call in calls_of(self.saver(settings_of), id, "u7"):
+            for call in calls_of(saver, id, "u7"):
                 call()
 
     def test_a_function_may_expect_the_config_of_a_run(self) -> None:
@@ -84,3 +87,33 @@ class Owners(unittest.TestCase):
         self.assertIsNotNone(saver.get_tuple({"configurable": {"thread_id": id}}))
         saver.delete_thread(id)
         self.assertIsNone(saver.get_tuple({"configurable": {"thread_id": id}}))
+
+    def test_a_function_without_an_owner_runs_only_when_a_thread_is_created(self) -> None:
+        id = str(uuid.uuid4())
+        context = mock.Mock(return_value={"metadata": {"title": "Stock"}})
+        first, restarted = self.saver(context), self.saver(context)
+        for saver in (first, first, restarted):
+            for call in calls_of(saver, id, "u7")[:-1]:
+                call()
+        self.assertEqual(context.call_count, 1)
+
+    def test_a_function_may_hand_the_settings_of_each_thread_over_once(self) -> None:
+        pending: dict[str, Any] = {}
+        for place in ("metadata", "owner"):
+            saver = self.saver(lambda id, _: pending.pop(id))
+            for id in (str(uuid.uuid4()), str(uuid.uuid4())):
+                pending[id] = {place: {"user": "u7"}, "ttl_seconds": 3600}
+                put, get_tuple, *_ = calls_of(saver, id, "u7")
+                for call in (get_tuple, put, get_tuple, put):
+                    call()
+                with Client(URLS) as client:
+                    info = client.context(id).info()
+                self.assertEqual((info["metadata"], info["ttl_seconds"]), ({"user": "u7"}, 3600))
+
+    def test_the_first_owner_causes_a_warning_and_checks_of_other_threads(self) -> None:
+        saver, theirs = self.saver(settings_of), str(uuid.uuid4())
+        calls_of(self.saver({"owner": {"user": "u7"}}), theirs, "u7")[0]()
+        with self.assertWarnsRegex(FastpacaWarning, "only after it has created a thread"):
+            calls_of(saver, str(uuid.uuid4()), "u8")[0]()
+        for call in calls_of(saver, theirs, "u8"):
+            self.assertRaisesRegex(FastpacaError, "no chat of this user", call)

@@ -16,8 +16,17 @@ export function refusalOf(error: FastpacaError, log: (error: unknown) => void): 
   let message = error.message.replace(CALL, '');
   const isFromServer = message !== error.message;
   if (isFromServer && (TEXTS[error.code] || ROUTE.test(message))) {
-    log(error);
+    void logSafely(log, error);
     message = TEXTS[error.code] ?? 'the store has rejected this request';
   }
   return Response.json({ error: error.code, message }, { status: error.status });
+}
+
+/** Calls `log` at once. A handler that rethrows, as for failures of the store, must not replace the response. */
+async function logSafely(log: (error: unknown) => unknown, error: FastpacaError): Promise<void> {
+  try {
+    await log(error);
+  } catch {
+    // The browser gets the refusal anyway.
+  }
 }

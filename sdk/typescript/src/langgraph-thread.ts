@@ -5,11 +5,11 @@ import { hasCode } from './errors.js';
 import { SourceCache } from './foreign.js';
 import { isAddressable, planEdits, type List, type LiveEntry } from './langgraph-diff.js';
 import { keyOf, messageOf, reportOf } from './langgraph-messages.js';
+import type { Caller } from './langgraph-owner.js';
 import { PurgedMessages } from './langgraph-purged.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './langgraph-records.js';
 import { withCount } from './langgraph-resent.js';
 import { countSummarized, findRestored, restoredKey } from './langgraph-restored.js';
-import type { Ownership } from './owner.js';
 import { forPin, pin, unpin } from './pin.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, TurnRecord } from './types.js';
@@ -61,7 +61,7 @@ export class Thread {
   private pending: object[] = [];
   private firstRecord: number | undefined;
   /** The user for whom the current task runs. */
-  private owner: Ownership | undefined;
+  private caller: Caller | undefined;
 
   constructor(
     readonly context: Context,
@@ -72,13 +72,13 @@ export class Thread {
 
   /**
    * Runs `task` with its input after all earlier tasks. LangGraph saves checkpoints and writes
-   * concurrently. The task's reads and writes fail unless the thread has this owner.
+   * concurrently. The task's reads and writes fail unless the thread has the caller's owner.
    */
-  serial<I, T>(owner: Ownership | undefined, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
+  serial<I, T>(caller: Caller, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
     this.users++;
     Promise.resolve(input).catch(ignore); // it is awaited only when its turn comes
     const run = async (): Promise<T> => {
-      this.owner = owner;
+      this.caller = caller;
       return task(await input);
     };
     const result = this.queue.then(run).finally(() => this.users--);
@@ -87,13 +87,13 @@ export class Thread {
   }
 
   /** Like `serial`, as begun work. A run begins with a read, and its reply is stored only after all of its earlier writes. */
-  serialWrite<I, T>(owner: Ownership | undefined, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
-    return this.serial(owner, input, value => asBegunWork(this.context, () => task(value)));
+  serialWrite<I, T>(caller: Caller, input: I | Promise<I>, task: (input: I) => Promise<T>): Promise<T> {
+    return this.serial(caller, input, value => asBegunWork(this.context, () => task(value)));
   }
 
   /** Drops what the cache holds if the context has changed. Returns whether it exists. */
   async refresh(): Promise<boolean> {
-    const info = await found(this.context.info(this.owner && forPin()));
+    const info = await found(this.context.info(this.caller?.mayHaveOwner() ? forPin() : undefined));
     const same = info !== undefined && info.created_at === this.info?.created_at && info.last_seq >= this.lastSeq;
     if (!same) {
       [this.lists, this.checkpoints, this.turnRecord] = [[], [], undefined];
@@ -109,21 +109,25 @@ export class Thread {
       this.live = info?.last_seq ? undefined : [];
     }
     [this.version, this.info, this.lastSeq] = [info?.version, info, info?.last_seq ?? 0];
-    if (info) this.owner?.check(info);
+    const owner = info && this.caller?.ownership();
+    if (info) owner?.check(info);
     // Another user's thread with this id may have the version that the cache expects.
-    if (info && this.owner) pin(this.context, info, this.owner.fields);
+    if (owner) pin(this.context, info, owner.fields);
     else unpin(this.context);
     return info !== undefined;
   }
 
   private isOtherUsers(): boolean {
-    return this.info !== undefined && this.owner !== undefined && !this.owner.admits(this.info);
+    return this.info !== undefined && this.caller?.ownership()?.admits(this.info) === false;
   }
 
   /** Fills the cache unless it is believed to be current, and creates the context if it does not exist. */
   async open(settings: () => ContextConfig): Promise<void> {
     if (this.version !== undefined && !this.isOtherUsers()) return;
-    while (!(await this.refresh())) await ensure(this.context, this.owner, settings());
+    while (!(await this.refresh())) {
+      const config = settings();
+      await ensure(this.context, this.caller?.ownershipOfNew(config), config);
+    }
   }
 
   /** Returns the live view. Afterwards its messages are known. */

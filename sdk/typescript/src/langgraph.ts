@@ -28,16 +28,17 @@ import { rejectPreview } from './checks.js';
 import type { FastpacaClient } from './client.js';
 import { replayMessages, unwrapSnapshot, type DeltaHistory } from './langgraph-delta.js';
 import { isMessageList, keysOf } from './langgraph-messages.js';
+import { Callers, type Caller } from './langgraph-owner.js';
 import { Reader, configOf } from './langgraph-reader.js';
 import { Packer, idOf, record, type CheckpointRecord } from './langgraph-records.js';
 import { leewayOf } from './langgraph-resent.js';
 import { areLargeResults, showResults, withIds } from './langgraph-results.js';
 import { Thread } from './langgraph-thread.js';
 import { Values, type Snapshot } from './langgraph-values.js';
-import { Ownership, hasOwner, isOwner, requireOwner, type Warn } from './owner.js';
+import { hasOwner, requireOwner } from './owner.js';
 import { listWindow, storedWindow } from './langgraph-window.js';
 import { CheckpointWriter } from './langgraph-writer.js';
-import type { ContextConfig, OwnedConfig, Owner } from './types.js';
+import type { ContextConfig, Owner } from './types.js';
 
 export { FastpacaChatMessageHistory, type FastpacaChatMessageHistoryOptions } from './langgraph-history.js';
 
@@ -94,7 +95,7 @@ const MAX_CACHED_CHARACTERS = 64 << 20;
 export class FastpacaSaver extends BaseCheckpointSaver {
   private readonly client: FastpacaClient;
   private readonly prefix: string;
-  private readonly options: Pick<FastpacaSaverOptions, 'messagesKey' | 'budgetTokens' | 'context' | 'owner'> & { given: FastpacaSaverOptions };
+  private readonly options: Pick<FastpacaSaverOptions, 'messagesKey' | 'budgetTokens' | 'context' | 'owner'> & { given: FastpacaSaverOptions; callers: Callers };
   private readonly packer = new Packer(() => this.serde);
   /** Least recently used first. */
   private readonly threads = new Map<string, Thread>();
@@ -105,7 +106,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     this.client = clientOf('FastpacaSaver', options, NAMES, url);
     this.prefix = prefix;
     // A custom serializer may encrypt, so nothing bypasses it unless the caller asks for that.
-    this.options = { given: options, messagesKey: messagesKey ?? (serde ? undefined : 'messages'), budgetTokens, context, owner };
+    this.options = { given: options, messagesKey: messagesKey ?? (serde ? undefined : 'messages'), budgetTokens, context, owner, callers: new Callers(context) };
   }
 
   /** Returns the id of the context that holds a thread. */
@@ -308,11 +309,11 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   async deleteThread(threadId: string, config: RunnableConfig = {}): Promise<void> {
     rejectPreview('deleteThread', config);
     const thread = this.thread(threadId);
-    const owner = this.owner(config, threadId);
+    const caller = this.owner(config, threadId);
     // The `context` of a config is the run's, and has no settings.
     const restriction = checksOf(this.client).restriction('deleteThread', { ...config, context: undefined } as object);
-    await thread.serial(owner, undefined, async () => {
-      if ((owner || restriction) && !(await thread.refresh())) return;
+    await thread.serial(caller, undefined, async () => {
+      if ((caller.mayHaveOwner() || restriction) && !(await thread.refresh())) return;
       await restriction?.(thread.context);
       await found(thread.context.purge());
       await thread.refresh(); // drops the cached messages
@@ -351,9 +352,9 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     return { ...settings, policy: settings?.policy ?? { strategy: 'budget' } };
   }
 
-  private owner(config: RunnableConfig, threadId: string = needed(config, 'thread_id')): Ownership | undefined {
+  private owner(config: RunnableConfig, threadId: string = needed(config, 'thread_id')): Caller {
     const warn = checksOf(this.client).warner('FastpacaSaver');
-    return Ownership.of(this.requiredOwner(config), settingsOfCall(this.options.context, threadId, config, warn), warn);
+    return this.options.callers.of(this.requiredOwner(config), threadId, config, warn);
   }
 
   private requiredOwner(config: RunnableConfig): Owner | undefined {
@@ -386,26 +387,9 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       // The id of another application's context may be no valid encoding.
       if (!hasOwner(info, required ?? {})) continue;
       const threadId = decodeURIComponent(info.id.slice(this.prefix.length));
-      if (this.owner(config, threadId)?.admits(info) ?? true) yield threadId;
+      if (this.owner(config, threadId).ownership()?.admits(info) ?? true) yield threadId;
     }
   }
-}
-
-/**
- * Returns the settings that may name the owner of a call. A function may expect the config of a run, which
- * calls such as `getState` and `deleteThread` lack. Those calls then name no owner.
- */
-function settingsOfCall(given: FastpacaSaverOptions['context'], threadId: string, config: RunnableConfig, warn: Warn): OwnedConfig | undefined {
-  if (typeof given !== 'function') return given;
-  let settings: OwnedConfig | undefined;
-  try {
-    settings = given(threadId, config);
-  } catch {
-    return undefined; // the creation of a thread calls it again, and reports the error
-  }
-  if (!isOwner(settings?.owner) || !Object.values(settings.owner).includes(undefined as never)) return settings;
-  warn('cannot check context.owner, which lacks a value for this config; pass the user in every config');
-  return undefined;
 }
 
 function startsWith(keys: readonly string[], prefix: readonly string[]): boolean {

@@ -8,7 +8,7 @@ no incarnation.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -43,10 +43,13 @@ class Pin(NamedTuple):
 
 
 @contextmanager
-def pinning(context: AsyncContext | None, owner: Mapping[str, object]) -> Iterator[None]:
+def pinning(
+    context: AsyncContext | None, owner: Mapping[str, object] | Callable[[], Mapping[str, object]]
+) -> Iterator[None]:
     """Ties the handle to the conversation that the block reads or creates, unless the block raises.
 
     Without an owner it unties the handle. A program's fake, which may be None, has no pin.
+    An owner that is a function is called after the block.
     """
     read: dict[AsyncContext, str | None] = {}
     token = _read.set(read if owner else None)
@@ -57,7 +60,8 @@ def pinning(context: AsyncContext | None, owner: Mapping[str, object]) -> Iterat
             _read.reset(token)
     if context is not None and hasattr(context, "_pin") and (not owner or context in read):
         incarnation = read.get(context)
-        context._pin = Pin(incarnation, owner) if incarnation else None
+        fields = owner() if callable(owner) else owner
+        context._pin = Pin(incarnation, fields) if incarnation and fields else None
 
 
 async def send_pinned(

@@ -11,6 +11,7 @@ import weakref
 from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 from urllib.parse import quote, unquote
 
@@ -31,11 +32,12 @@ from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from .._adapters import QUESTION_PURGED, Limit, begin_turn, ownership_of, settings_for
 from .._checks import reject_preview
 from .._client import AsyncClient
-from .._owner import Ownership, stated_owner, stored_owner
+from .._owner import stored_owner
 from .._sync import Client
 from .._work import begun_work
 from ..errors import FastpacaError
 from ..types import Message, Settings, WindowOptions
+from ._caller import Caller, FunctionCaller
 from ._checkpoint import NewCheckpoint, put_checkpoint
 from ._live import plan
 from ._reader import Reader
@@ -94,6 +96,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         self._budget_tokens = budget_tokens
         self._context = context
         self._owner = owner
+        self.__names_owners = threading.Event()
         self._lock = threading.Lock()
         self._threads: weakref.WeakValueDictionary[str, Thread] = weakref.WeakValueDictionary()
         self._recent: OrderedDict[str, Thread] = OrderedDict()
@@ -122,7 +125,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         thread_id, namespace, checkpoint = _place(config)
         thread = self._thread(thread_id)
         begin_turn(getattr(thread.context, "_core", None))
-        with thread.locked(self._ownership(thread_id, config)):
+        with thread.locked(self._caller(thread_id, config)):
             try:
                 reader, was_stale = thread.reader(self.serde)
                 if was_stale and (namespace or checkpoint):
@@ -161,7 +164,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         for thread_id in [given["thread_id"]] if "thread_id" in given else self._thread_ids(config):
             if left <= 0:
                 return
-            if not self._may_read(thread_id, self._ownership(thread_id, config)):
+            if not self._may_read(thread_id, self._caller(thread_id, config)):
                 continue
             reader = Reader(self._client.context(self.context_id(thread_id)), self.serde)
             try:
@@ -182,7 +185,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         self._owner_of(config)  # a missing login fails even if there are no threads
         for info in self._client.contexts(prefix=self._prefix or None, order="id"):
             thread_id = unquote(info["id"].removeprefix(self._prefix))
-            if self._ownership(thread_id, config).admits(info):
+            if self._caller(thread_id, config).ownership().admits(info):
                 yield thread_id
 
     def _owner_of(self, config: RunnableConfig) -> Mapping[str, object]:
@@ -191,30 +194,21 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             return {}
         return stored_owner(self._owner(config) if callable(self._owner) else self._owner)
 
-    def _ownership(self, thread_id: object, config: RunnableConfig) -> Ownership:
-        """Returns the owner of a call, which may also be in the settings of a new thread.
+    def _caller(self, thread_id: object, config: RunnableConfig) -> Caller:
+        """Returns the user of a call, whom the settings of a new thread may also name."""
+        context = getattr(self._client.context(self.context_id(thread_id)), "_core", None)
+        required = self._owner_of(config)
+        if not callable(self._context):
+            return Caller(ownership_of(context, required, self._context))
+        settings = partial(self._context, str(thread_id), config)
+        return FunctionCaller(context, required, settings, self.__names_owners)
 
-        A function for those may expect the config of a run, which calls such as `get_state` and
-        `delete_thread` lack. Those calls then name no owner.
-        """
-        settings: object = self._context
-        if callable(self._context):
-            try:
-                settings = self._context(str(thread_id), config)
-            except Exception:  # noqa: BLE001
-                # The creation of a thread calls it again, and reports the error.
-                settings = None
-            if None in stated_owner(settings).values():
-                settings = {"owner": None}  # only warns
-        context = self._client.context(self.context_id(thread_id))
-        return ownership_of(getattr(context, "_core", None), self._owner_of(config), settings)
-
-    def _may_read(self, thread_id: object, owner: Ownership) -> bool:
+    def _may_read(self, thread_id: object, caller: Caller) -> bool:
         """Fails for another user's thread. Returns False if the check finds that there is none."""
-        if not owner:
+        if not caller.may_have_owner():
             return True
         thread = self._thread(thread_id)
-        with thread.locked(owner):
+        with thread.locked(caller):
             try:
                 thread.read_info()
             except FastpacaError as error:
@@ -318,11 +312,11 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
     def delete_thread(self, thread_id: str, config: RunnableConfig | None = None) -> None:
         """Purges the thread's context. `config` is for an `owner` that is a function."""
         reject_preview("delete_thread", config)
-        thread, owner = self._thread(thread_id), self._ownership(thread_id, config or {})
-        in_config = ownership_of(getattr(thread.context, "_core", None), None, config)
-        if not self._may_read(thread_id, owner) or not self._may_read(thread_id, in_config):
+        thread, caller = self._thread(thread_id), self._caller(thread_id, config or {})
+        in_config = Caller(ownership_of(getattr(thread.context, "_core", None), None, config))
+        if not self._may_read(thread_id, caller) or not self._may_read(thread_id, in_config):
             return
-        with thread.locked(owner):
+        with thread.locked(caller):
             thread.forget()
             try:
                 thread.context.purge()
@@ -526,8 +520,8 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             }
 
         # A run begins with a read. Its reply is stored only after all of its earlier writes.
-        owner = self._ownership(config["configurable"]["thread_id"], config)
-        with thread.locked(owner), begun_work():
+        caller = self._caller(config["configurable"]["thread_id"], config)
+        with thread.locked(caller), begun_work():
             return thread.write(self.serde, settings, attempt)
 
 

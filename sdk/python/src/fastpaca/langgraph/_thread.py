@@ -21,6 +21,7 @@ from .._preview import Preview
 from .._sync import Context
 from ..errors import FastpacaError
 from ..types import ContextInfo, Message, Settings, Window, WindowOptions
+from ._caller import Caller
 from ._delta import Replayed
 from ._live import Entry, plan
 from ._messages import encode, is_own, report_of
@@ -61,7 +62,7 @@ class Thread:
     def __init__(self, context: Context) -> None:
         self.context = context
         self._lock = threading.Lock()
-        self._owner = Ownership()
+        self._caller = Caller(Ownership())
         self._reset(None)
 
     def _reset(self, info: ContextInfo | None) -> None:
@@ -90,23 +91,24 @@ class Thread:
         self.turn_record: dict[str, Any] | None = None
 
     @contextmanager
-    def locked(self, owner: Ownership) -> Iterator[None]:
-        """Locks the thread. Reads and writes then fail unless it has this owner, if that is set."""
+    def locked(self, caller: Caller) -> Iterator[None]:
+        """Locks the thread. Reads and writes then fail unless it has the caller's owner, if any."""
         with self._lock:
-            self._owner = owner
+            self._caller = caller
             yield
 
     def is_other_users(self) -> bool:
         """Reports whether the last read has found another owner than that of `locked`."""
-        return self._info is not None and not self._owner.admits(self._info)
+        return self._info is not None and not self._caller.ownership().admits(self._info)
 
     def read_info(self) -> ContextInfo:
         """Reads the context, and checks its owner."""
         self._info = None
         # Another user's thread with this id may have the version that the cache expects.
-        with pinning(getattr(self.context, "_core", None), self._owner.fields):
+        core, caller = getattr(self.context, "_core", None), self._caller
+        with pinning(core, (lambda: caller.ownership().fields) if caller.may_have_owner() else {}):
             self._info = self.context.info()
-            self._owner.check(self._info)
+            caller.ownership().check(self._info)
         return self._info
 
     def forget(self) -> None:
@@ -186,9 +188,11 @@ class Thread:
         except FastpacaError as error:
             if error.code != "context_not_found":
                 raise
-            owned = with_owner_fields(settings(), self._owner.fields)
-            info = self.context.get_or_create(owner=self._owner.required or None, **owned)
-            self._owner.check_stated(info)
+            given = settings()
+            owner = self._caller.ownership_of_new(given)
+            owned = with_owner_fields(given, owner.fields)
+            info = self.context.get_or_create(owner=owner.required or None, **owned)
+            owner.check_stated(info)
             reader, _ = self.reader(serde)
         self.load_root(serde, reader)
 
