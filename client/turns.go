@@ -8,24 +8,25 @@ import (
 )
 
 const (
-	// turnTime is how long a turn stays open after the read of its window. Providers' SDKs wait that
+	// turnTime is how long a turn stays open after the read of its messages. Providers' SDKs wait that
 	// long for a slow model.
 	turnTime = 10 * time.Minute
 	// maxTurns bounds each of the two generations of openTurns.
 	maxTurns = 20_000
 )
 
-// openTurns remembers the conversations whose window a client has read. A reply to one of them is its own.
+// openTurns remembers the conversations whose messages a client has read. A reply to one of them is its own.
 type openTurns struct {
 	mu sync.Mutex
 	// These have the time of the last read, by escaped id. A full newer replaces older.
 	newer, older map[string]time.Time
 }
 
-// note remembers the conversation of a successful request, if that has read a window.
+// note remembers the conversation of a successful request, if that has read a window or the history.
 func (o *openTurns) note(r *Request) {
 	id, below := splitContextPath(r.Path)
-	isRead := below == "context" && r.method() == http.MethodGet
+	hasMessages := below == "context" || below == "tail" || below == "messages"
+	isRead := hasMessages && r.method() == http.MethodGet
 	if id == "" || !isRead && r.query().Get("window") != "true" {
 		return
 	}

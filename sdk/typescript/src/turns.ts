@@ -1,9 +1,9 @@
-/** How long a turn stays open after the read of its window. Providers' SDKs wait that long for a slow model. */
+/** How long a turn stays open after the read of its messages. Providers' SDKs wait that long for a slow model. */
 const TURN_MS = 600_000;
 /** Bounds each of the two generations. */
 const MAX_TURNS = 20_000;
 
-/** Remembers the conversations whose window a client has read. A reply to one of them is its own. */
+/** Remembers the conversations whose messages a client has read. A reply to one of them is its own. */
 export class OpenTurns {
   /** These have the time of the last read, by escaped id. A full `newer` replaces `older`. */
   private newer = new Map<string, number>();

@@ -15,8 +15,8 @@ export interface Work {
 
 /** The method and path of a request that writes messages. */
 const MESSAGE_WRITE = /^POST \/contexts\/[^/]+\/(messages|messages\/upsert|steps|rewrite)$|^PUT \/contexts\/[^/]+\/messages\/[^/]+$/;
-/** The method and target of a request that reads a window. */
-const WINDOW_READ = /^GET \/contexts\/[^/?]+\/context(\?|$)|[?&]window=true(&|$)/;
+/** The method and target of a request that reads a model's input: a window or the history. */
+const INPUT_READ = /^GET \/contexts\/[^/?]+\/(context|tail|messages)(\?|$)|[?&]window=true(&|$)/;
 /** The role of an assistant or a tool, or the type of such an item without a role. */
 const OUTPUT_ROLE = /^(assistant|model|ai|gpt|bot|chatbot|agent|tool|tool_?result|function|ipython|reasoning|\w+_call|\w+_output)(Message(Chunk)?)?$/i;
 
@@ -25,13 +25,13 @@ export class Classifier {
   private readonly tasks = new Map<string, number>();
   private readonly turns = new OpenTurns();
 
-  /** Remembers the conversation of a successful request, if that has read a window. */
+  /** Remembers the conversation of a successful request, if that has read a window or the history. */
   note(method: string, target: string): void {
     const context = contextOf(target);
-    if (context && WINDOW_READ.test(`${method.toUpperCase()} ${target}`)) this.turns.add(context);
+    if (context && INPUT_READ.test(`${method.toUpperCase()} ${target}`)) this.turns.add(context);
   }
 
-  /** Is for an adapter whose framework reads the history in place of a window. */
+  /** Is for an adapter whose framework reads the history, which may take no such request. */
   beginTurn(id: string): void {
     this.turns.add(encodeURIComponent(id));
   }

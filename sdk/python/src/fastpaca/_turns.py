@@ -1,4 +1,4 @@
-"""Remembers the conversations whose window a client has read. A reply to one of them is its own."""
+"""Remembers the conversations that a client has read. A reply to one of them is its own."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from time import monotonic
 
 from ._request import Request
 
-#: The seconds that a turn stays open after the read of its window. Providers' SDKs wait that long
+#: The seconds that a turn stays open after the read of its messages. Providers' SDKs wait that long
 #: for a slow model.
 TURN_TIME = 600.0
 #: Bounds each of the two generations.
@@ -23,14 +23,14 @@ class OpenTurns:
         self._older: dict[str, float] = {}
 
     def note(self, request: Request) -> None:
-        """Remembers the conversation of a successful request, if that has read a window."""
+        """Remembers the conversation of a successful request, if that has read its messages."""
         context, below = split_context_path(request.path)
-        is_read = below == "context" and request.method.upper() == "GET"
+        is_read = below in ("context", "tail", "messages") and request.method.upper() == "GET"
         if context and (is_read or "window=true" in request.path.partition("?")[2].split("&")):
             self._add(context)
 
     def begin(self, id: str) -> None:
-        """Is for an adapter whose framework reads the history in place of a window."""
+        """Is for an adapter whose framework reads the history, which may take no such request."""
         self._add(urllib.parse.quote(id, safe=""))
 
     def _add(self, context: str) -> None:
