@@ -78,6 +78,19 @@ test('a destructive call rejects a dry run', async () => {
   assert.deepEqual((await loadChat(id, config)).map(message => message.id), ['a', 'b']);
 });
 
+test('only a save that erases rejects a preview', async () => {
+  const id = crypto.randomUUID();
+  const save = (ids, options) => saveChat({ id, messages: ids.map(say) }, { ...config, onWarning() {}, ...options });
+  const stored = async () => (await loadChat(id, config)).map(message => message.id);
+  await save(['a'], { preview: true });
+  await save(['a', 'b'], { preview: true });
+  await assert.rejects(save(['a'], { preview: true }), /no option "preview"/);
+  await assert.rejects(save(['c'], { preview: true, replace: true }), /no option "preview"/);
+  assert.deepEqual(await stored(), ['a', 'b']);
+  await save(['a'], { preview: 'Hi, is the A-19 in stock?' });
+  assert.deepEqual(await stored(), ['a']);
+});
+
 test('a save that erases honors a precondition', async () => {
   const id = crypto.randomUUID();
   const warnings = [];

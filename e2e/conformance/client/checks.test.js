@@ -73,7 +73,9 @@ for (const [kind, methods] of Object.entries(ARGUMENTS)) {
 
         const isFilter = kind === 'client' && /^(contexts|events|search|createToken)$/.test(method);
         const hasOwner = isFilter || (/^(create|getOrCreate)$/.test(method) && at === args.indexOf(HERE));
-        const noUser = await call({ owner: { org: 'o', user: undefined } });
+        // An erasure in one chat compares an undefined field with the chat's, as owners.test.js shows.
+        const readsChat = ERASING.test(method) && !/^(purgeContexts|previewPurge)$/.test(method);
+        const noUser = await call({ owner: { org: readsChat ? undefined : 'o', user: undefined } });
         if (hasOwner || ERASING.test(method)) assert.match(noUser.failure, /owner needs a value/);
         else warnsOnce(noUser, /"owner"/);
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { createClient } from '@fastpaca/fastpaca';
 import { HERE, argumentsOf } from './methods.js';
 
@@ -220,13 +221,66 @@ test('a purge by filter honors an owner, and shares its options with a list', as
   await admin.conversation(theirs).info();
 });
 
+test('a purge by filter accepts metadata that its filter has', async () => {
+  for (const field of ['owner', 'metadata']) {
+    const owner = newOwner();
+    await newChat({ ...owner, org: 'o' });
+    assert.equal((await admin.purgeContexts({ [field]: { ...owner, org: 'o' } }, { metadata: owner })).count, 1);
+  }
+});
+
+/** Creates a chat, and returns the options of a list that has it. Each later change takes it out of that list. */
+async function listedChat() {
+  const id = await newChat(newOwner());
+  await admin.conversation(id).upsert([{ ...message, id: 'next' }]);
+  const updatedBefore = new Date(Date.parse((await admin.conversation(id).info()).updated_at) + 1);
+  while (Date.now() <= updatedBefore.getTime()) await setImmediate();
+  return { id, options: { status: 'active', updatedBefore } };
+}
+
+test("a sweep's own changes do not fail the filter of its list", async () => {
+  const sweeps = {
+    'delete twice': [(chat, options) => chat.delete(options), (chat, options) => admin.deleteContext(chat.id, options)],
+    'plain delete': [chat => chat.delete(), (chat, { status }) => chat.delete({ status })],
+  };
+  for (const [name, steps] of Object.entries(sweeps)) {
+    const { id, options } = await listedChat();
+    for (const step of steps) await step(admin.conversation(id), options);
+    await admin.conversation(id).purge(name === 'plain delete' ? { status: 'active' } : options);
+    await assert.rejects(admin.conversation(id).info(), { code: 'context_not_found' });
+  }
+  const { id, options } = await listedChat();
+  for (const name of ['m', 'next']) await admin.conversation(id).purgeMessage(name, options);
+});
+
+test('a filter still protects a deleted chat', async () => {
+  const { id, options } = await listedChat();
+  const chat = admin.conversation(id);
+  await chat.delete(options);
+  await assert.rejects(watched().client.conversation(id).purge({ status: 'active' }), { code: 'conflict' });
+  // The time in the trash counts from the deletion.
+  await assert.rejects(chat.purge({ ...options, status: 'tombstoned' }), { code: 'conflict' });
+
+  await chat.restore();
+  await chat.append({ role: 'user', content: 'Back again' });
+  await chat.delete();
+  await assert.rejects(chat.purge(options), { code: 'conflict' });
+});
+
+test('a call that erases nothing only warns of a preview', async () => {
+  const { client, warnings } = watched();
+  const draft = client.conversation(await newChat(newOwner())).draft();
+  await draft.discard({ preview: true });
+  assert.match(warnings.join(), /no option "preview"/);
+});
+
 for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
   for (const [method, args] of Object.entries(methods).filter(([name]) => ERASURES.test(name))) {
     test(`${method} drops no restriction`, async () => {
       const metadata = { ...newOwner(), pinned: true };
       const call = options => attempt(kind, method, args.indexOf(HERE), metadata, options);
       for (const options of PREVIEWS) assert.match((await call(options)).error.message, /has sent nothing/);
-      for (const options of [...PRECONDITIONS, ...(/^(purge|delete)/.test(method) ? FILTER_FIELDS : [])]) {
+      for (const options of [...PRECONDITIONS, ...(/^(purge$|delete)/.test(method) ? FILTER_FIELDS : [])]) {
         const { error, changed } = await call(options);
         assert.deepEqual([error?.code, changed], ['conflict', false], JSON.stringify(options));
       }
@@ -234,6 +288,28 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
       const matching = { owner: metadata, if_version: version, status: 'active', updatedBefore: '2999-01-01', exceptMetadata: { pinned: 'false' }, pageSize: 10 };
       const { error, changed } = await call(matching);
       assert.deepEqual([error, changed], [undefined, true]);
+    });
+
+    test(`${method} accepts the owners that a write accepts`, async () => {
+      const owner = { ...newOwner(), team: 't' };
+      const call = given => attempt(kind, method, args.indexOf(HERE), owner, { owner: given });
+      const optional = await call({ ...owner, org: undefined });
+      assert.deepEqual([optional.error, optional.changed, optional.warnings], [undefined, true, []]);
+      // The second is a missing login.
+      for (const other of [{ ...newOwner(), org: undefined }, { team: 't', user: undefined }]) {
+        const { error, changed } = await call(other);
+        assert.deepEqual([error?.code, changed], ['context_not_found', false]);
+      }
+      const { error, changed, warnings } = await call(owner.user);
+      const isPermanent = method.startsWith('purge');
+      assert.deepEqual([error?.name, changed], isPermanent ? ['TypeError', false] : [undefined, true]);
+      assert.match(error?.message ?? warnings.join(), /cannot check this owner/);
+    });
+
+    test(`${method} takes no free text for a preview`, async () => {
+      const call = preview => attempt(kind, method, args.indexOf(HERE), newOwner(), { preview });
+      assert.equal((await call('Hi, is the A-19 in stock?')).changed, true);
+      assert.match((await call('true')).error.message, /has sent nothing/);
     });
 
     test(`${method} only warns of the metadata in shared settings`, async () => {

@@ -78,10 +78,16 @@ class Owners(unittest.TestCase):
             for call in calls_of(saver, id, "u7"):
                 call()
 
+    def test_free_text_requests_no_preview(self) -> None:
+        saver, id = self.saver(), str(uuid.uuid4())
+        calls_of(saver, id, "u7")[0]()
+        saver.delete_thread(id, {"preview": "Hi, is the A-19 in stock?"})
+        self.assertIsNone(saver.get_tuple({"configurable": {"thread_id": id}}))
+
     def test_a_function_may_expect_the_config_of_a_run(self) -> None:
         saver, id = self.saver(settings_of), str(uuid.uuid4())
         calls_of(saver, id, "u7")[0]()
-        for preview in (True, {"dry_run": True}, {"preview": True}):
+        for preview in (True, {"dry_run": True}, {"preview": True}, {"preview": "true"}):
             self.assertRaisesRegex(TypeError, "has sent nothing", saver.delete_thread, id, preview)
         self.assertRaises(FastpacaError, saver.delete_thread, id, {"owner": {"user": "u8"}})
         self.assertIsNotNone(saver.get_tuple({"configurable": {"thread_id": id}}))

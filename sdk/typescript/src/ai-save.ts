@@ -5,7 +5,6 @@ import { hasContent, isSame } from './ai-messages.js';
 import { Run, splitSteps } from './ai-run.js';
 import { isCode, refuse, type Chat, type Shown } from './ai-turn.js';
 import { settle } from './ai-unfinished.js';
-import type { Context } from './context.js';
 import type { ContextConfig } from './types.js';
 
 /** Times that a save begins again because somebody else has written. */
@@ -18,8 +17,8 @@ interface SaveOptions {
   replace?: boolean;
   /** Leaves the stored system messages out of the comparison. */
   keepSystem: boolean;
-  /** Checks the caller's preconditions before a save replaces the chat or removes messages. */
-  restriction?: (context: Context) => Promise<unknown>;
+  /** Checks the caller's options before a save replaces the chat or removes messages. */
+  restriction: () => Promise<void>;
 }
 
 /** Saves `sent` as the end of the chat, or with `replace` as all of it. */
@@ -38,7 +37,7 @@ export async function save(chat: Chat, sent: readonly UIMessage[], { config, rep
     const start = replace ? 0 : await startOf(chat, messages, shown);
     const stored = shown.slice(start);
     // The check follows the load. A later write fails the precondition of ours, and then this check.
-    if (restriction && (replace || removesAny(messages, stored))) await restriction(chat.context);
+    if (replace || removesAny(messages, stored)) await restriction();
     try {
       return await write(chat, messages, stored, version, config);
     } catch (error) {

@@ -154,8 +154,7 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   options: ChatOptions & { /** `messages` replace the whole chat. */ replace?: boolean } = {},
 ): Promise<void> {
   // Even without `replace`, a save removes the messages that the list lacks.
-  rejectDryRun('saveChat', others);
-  rejectPreview('saveChat', options);
+  rejectDryRun('saveChat', { ...others, ...options });
   const { replace } = options;
   const name = id ?? chatId;
   if (!name) throw new TypeError('saveChat needs the id of the chat: saveChat({ id, messages })');
@@ -165,7 +164,11 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   const preconditions = preconditionsIn(options);
   // Without `replace` they apply only if the save removes messages, so they still cause a warning.
   const chat = await chatOf('saveChat', name, options, { hasReply, honored: replace ? preconditions : {} });
-  const restriction = checksOf(chat.context).restriction('saveChat', preconditions);
+  const checkPreconditions = checksOf(chat.context).restriction('saveChat', preconditions);
+  const restriction = async () => {
+    rejectPreview('saveChat', options);
+    await checkPreconditions?.(chat.context);
+  };
   // Other fields are harmless: the first argument may be a whole request, or the event of `onFinish`.
   const misplaced = ['owner', 'replace'].filter(option => option in others && !(option in options));
   for (const option of misplaced) checksOf(chat.context).warn('saveChat', `ignores "${option}" in its first argument; pass it in the second`);

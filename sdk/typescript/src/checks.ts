@@ -2,9 +2,10 @@
  * Checks the options and filters of all methods, so that none is dropped in silence. Types catch a wrong name only in a
  * literal. Most mistakes only warn, because programs share one object among methods, and have optional filters.
  */
+import { Deletions } from './deletions.js';
 import { CONFIG, DESTRUCTIVE, OPTIONS, SETTINGS, type Method } from './option-names.js';
 import type { Warn } from './owner.js';
-import { isHonored, narrowFilter, rejectFlag, restrictionOf, withIfVersion } from './restrictions.js';
+import { erases, isHonored, narrowFilter, rejectFlag, restrictionOf, withIfVersion } from './restrictions.js';
 import { fold, rightSpelling } from './spelling.js';
 import type { CallOptions } from './transport.js';
 import type { ContextConfig, OwnedConfig, Owner } from './types.js';
@@ -21,14 +22,19 @@ const EXAMPLE = "as in owner: { user: 'u7' }";
 const IGNORES_OWNER: Method[] = ['context', 'update'];
 /** Matches the folded names, other than `dryRun`, that request a preview. */
 const PREVIEW = /^(is)?(dry(run)?|preview|simulate|simulation|pretend|whatif|noop)(only|mode)?$|^(check|count|list|test|validate)only$/;
+/** Matches how a query string or a variable turns a flag on. */
+const YES = /^(true|1|yes|on)$/i;
 
 export class Checks {
+  readonly deletions = new Deletions();
+
   constructor(private readonly warnOnce: (topic: string, message: string) => void) {}
 
   /** Warns of unknown options. Returns the others, so that a method which passes them on causes no second warning. */
   options<T>(method: Method, given: T): T {
     const names = OPTIONS[method];
-    if (DESTRUCTIVE.includes(method)) rejectPreview(method, given, names);
+    if (erases(method)) rejectPreview(method, given, names);
+    else if (DESTRUCTIVE.includes(method)) rejectDryRun(method, given, names);
     const known = this.known(method, given, names, name => isHonored(method, name, (given as Fields)[name]));
     const options = withIfVersion(method, given, known);
     if (!('create' in names) || !isObject(options)) return options;
@@ -121,7 +127,7 @@ export class Checks {
 
   /** Returns the check that must precede a call which erases in one conversation, if its options need one. */
   restriction(method: string, options: CallOptions | undefined): ReturnType<typeof restrictionOf> {
-    return restrictionOf(method, options, this.warner(method));
+    return restrictionOf(method, options, this.warner(method), this.deletions);
   }
 
   warner(method: string): Warn {
@@ -144,7 +150,13 @@ export function rejectDryRun(method: string, given: unknown, names: object = {})
 export function rejectPreview(method: string, given: unknown, names: object = {}): void {
   rejectFlag(method, given);
   rejectDryRun(method, given, names);
-  rejectIgnored(method, given, names, name => PREVIEW.test(fold(name)));
+  rejectIgnored(method, given, names, name => requestsPreview(method, name, (given as Fields)[name]));
+}
+
+function requestsPreview(method: string, name: string, value: unknown): boolean {
+  // One chat's row in a sidebar may have the start of its text as `preview`.
+  const isText = method !== 'purgeContexts' && fold(name) === 'preview' && typeof value === 'string' && !YES.test(value);
+  return PREVIEW.test(fold(name)) && !isText;
 }
 
 function rejectIgnored(method: string, given: unknown, names: object, isPreview: (name: string) => boolean): void {

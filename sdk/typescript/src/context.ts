@@ -508,6 +508,7 @@ export class Context {
     const restriction = this.transport.checks.restriction('delete', options);
     if (restriction) await restriction(this);
     await this.call('DELETE', '', options, []);
+    this.transport.checks.deletions.add(this.id);
   }
 
   /** Takes the deletion back. */

@@ -3,6 +3,7 @@
  * restriction, or fails before it sends anything. Programs share one object among calls, so other names only warn.
  */
 import type { Context } from './context.js';
+import type { Deletions } from './deletions.js';
 import { FastpacaError, hasCode } from './errors.js';
 import { Ownership, isOwner, requireOwner, type Warn } from './owner.js';
 import { fold } from './spelling.js';
@@ -29,11 +30,19 @@ const FILTER_FIELDS = new Map<string, Test>([
   ['exceptmetadata', (info, fields) => !Object.entries(fields).some(([name, values]) => [values].flat().some(value => hasValue(info, name, value)))],
 ]);
 
-/** These leave the history as it is. No filter selects their messages. */
+/** These leave the history as it is. */
 const EDITS = ['compact', 'rewrite', 'remove'];
 /** The server checks the `ifVersion` of these. */
 const VERSIONED = [...EDITS, 'purge', 'purgeMessage', 'purgeSummary'];
-const ERASING = [...VERSIONED, 'delete', 'deleteContext', 'purgeContexts', 'deleteThread', 'saveChat'];
+const SOFT_DELETES = ['delete', 'deleteContext'];
+const ERASING = [...VERSIONED, ...SOFT_DELETES, 'purgeContexts', 'deleteThread', 'saveChat'];
+const REVERSIBLE = [...EDITS, ...SOFT_DELETES];
+/** A filter selects whole conversations. The purge of one message would change what it selects for the next. */
+const FILTERED = [...SOFT_DELETES, 'purge'];
+
+export function erases(method: string): boolean {
+  return ERASING.includes(method);
+}
 
 /** Compares values as text, as lists do. */
 function hasValue(info: ContextInfo, name: string, value: unknown): boolean {
@@ -46,8 +55,7 @@ function entriesOf(options: unknown): [name: string, value: any][] {
 }
 
 function testOf(method: string, name: string): Test | undefined {
-  const hasFilter = !EDITS.includes(method) && method !== 'deleteThread';
-  return PRECONDITIONS.get(fold(name)) ?? (hasFilter ? FILTER_FIELDS.get(fold(name)) : undefined);
+  return PRECONDITIONS.get(fold(name)) ?? (FILTERED.includes(method) ? FILTER_FIELDS.get(fold(name)) : undefined);
 }
 
 /** Reports whether a method honors an option that its type lacks, so that it needs no warning. */
@@ -70,13 +78,29 @@ export function preconditionsIn(options: object): Fields {
 }
 
 /** Returns the owners in the options. An undefined one is a guest's. */
-function ownersIn(method: string, options: Fields | undefined): Owner[] {
+function ownersIn(method: string, options: Fields | undefined): unknown[] {
   // The settings of a rewrite are those of a write, which has its own check.
   const inSettings: unknown = method === 'rewrite' ? undefined : options?.['context']?.owner;
-  const owners = [options?.['owner'], inSettings].filter(owner => owner != null);
-  for (const owner of owners) {
-    if (!isOwner(owner)) throw new TypeError(`${method}() cannot check this owner, and has sent nothing; write owner: { user: 'u7' }`);
+  return [options?.['owner'], inSettings].filter(owner => owner != null);
+}
+
+function requireFields(method: string, owner: unknown): asserts owner is Owner {
+  if (!isOwner(owner)) throw new TypeError(`${method}() cannot check this owner, and has sent nothing; write owner: { user: 'u7' }`);
+}
+
+/** Returns the owners that one conversation must have. */
+function ownersOfOne(method: string, options: Fields | undefined, warn: Warn): Owner[] {
+  const owners: Owner[] = [];
+  for (const given of ownersIn(method, options)) {
+    if (typeof given !== 'object' && REVERSIBLE.includes(method)) {
+      warn("cannot check this owner, and lets every user in; write owner: { user: 'u7' }");
+      continue;
+    }
+    requireFields(method, given);
+    // An undefined field may be optional, or a missing login. Like null, it matches only a conversation that lacks it.
+    const owner: Fields = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, value ?? null]));
     requireOwner(owner, { allowsNull: true });
+    owners.push(owner);
   }
   return owners;
 }
@@ -86,8 +110,13 @@ function ownersIn(method: string, options: Fields | undefined): Owner[] {
  * The check takes a request of its own, so a write between the two goes unnoticed.
  * It returns false for a missing conversation if the call has a result for one, and fails otherwise.
  */
-export function restrictionOf(method: string, options: CallOptions | undefined, warn: Warn): ((context: Context) => Promise<boolean>) | undefined {
-  const owners = ownersIn(method, options);
+export function restrictionOf(
+  method: string,
+  options: CallOptions | undefined,
+  warn: Warn,
+  deletions: Deletions,
+): ((context: Context) => Promise<boolean>) | undefined {
+  const owners = ownersOfOne(method, options, warn);
   const isForServer = (name: string) => VERSIONED.includes(method) && fold(name) === 'ifversion';
   const conditions = entriesOf(options).filter(([name]) => testOf(method, name) && !isForServer(name));
   if (owners.length === 0 && conditions.length === 0) return undefined;
@@ -103,8 +132,14 @@ export function restrictionOf(method: string, options: CallOptions | undefined, 
       throw error;
     }
     for (const owner of owners) new Ownership(undefined, owner, warn).check(info);
-    const [failed] = conditions.find(([name, value]) => !testOf(method, name)!(info, value)) ?? [];
-    if (failed === undefined) return true;
+    // A sweep's own soft delete must not fail its filter, unless that selects deleted conversations.
+    const selectsDeleted = conditions.some(([name, value]) => fold(name) === 'status' && value !== 'active');
+    const listed = selectsDeleted ? info : deletions.undo(info);
+    const [failed] = conditions.find(([name, value]) => !testOf(method, name)!(listed, value)) ?? [];
+    if (failed === undefined) {
+      if (SOFT_DELETES.includes(method) && info.status === 'active') deletions.add(info.id, info);
+      return true;
+    }
     const message = `${method}() has erased nothing, because the conversation does not match the option "${failed}"; leave it out to erase anyway: 409 Conflict`;
     throw new FastpacaError(message, { status: 409, code: 'conflict', details: { version: info.version } });
   };
@@ -125,13 +160,27 @@ export function rejectMisplaced(filter: Fields, options: unknown): void {
     if (PRECONDITIONS.has(fold(name))) throw new TypeError(`${problem}; pass ifVersion to the purge() of each conversation`);
     const isFilterField = FILTER_FIELDS.has(fold(name)) || fold(name) === 'metadata';
     if (!isFilterField || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;
-    throw new TypeError(`${problem}; put it in the filter, as in purgeContexts({ ...filter, ${name} })`);
+    // Other metadata may be a setting, such as a first title, but looks just like a restriction, such as { pinned: false }.
+    if (fold(name) === 'metadata' && selectsOnly(filter, value)) continue;
+    throw new TypeError(`${problem}; put it in the filter, as in purgeContexts({ ...filter, ${name} }), or leave it out`);
   }
+}
+
+/** Reports whether all that a filter selects has this metadata. */
+function selectsOnly(filter: Fields, metadata: unknown): boolean {
+  const fields: Fields = { ...filter?.['metadata'], ...filter?.['owner'] };
+  const isRequired = ([name, value]: [string, unknown]) => name in fields && String(fields[name]) === String(value);
+  return isOwner(metadata) && Object.entries(metadata).every(isRequired);
 }
 
 /** Returns the filter of a purge, narrowed to the owners in its options. */
 export function narrowFilter(method: string, filter: Fields, options: Fields | undefined): Fields {
-  const owners = ownersIn(method, options);
+  const owners: Owner[] = [];
+  for (const owner of ownersIn(method, options)) {
+    requireFields(method, owner);
+    requireOwner(owner, { allowsNull: true });
+    owners.push(owner);
+  }
   if (owners.length === 0) return filter;
   // The server rejects a filter that selects nothing. An owner must not turn that mistake into a purge.
   const selects = filter?.['owner'] !== undefined || filter?.['metadata'] !== undefined || filter?.['updatedBefore'] !== undefined;

@@ -30,6 +30,8 @@ _PREVIEW = re.compile(
     r"(is)?(dry(run)?|preview|simulate|simulation|pretend|whatif|noop)(only|mode)?"
     r"|(check|count|list|test|validate)only"
 )
+#: How a query string or a variable turns a flag on.
+_YES = ("true", "1", "yes", "on")
 
 
 class Checks:
@@ -136,7 +138,10 @@ def reject_preview(method: str, options: object) -> None:
     """Fails if a dict of options, which Python does not check, requests a preview."""
     given = options if isinstance(options, Mapping) else {"preview": options is True}
     for name, value in given.items():
-        if _PREVIEW.fullmatch(re.sub("[_-]", "", str(name).lower())) and value:
+        folded = re.sub("[_-]", "", str(name).lower())
+        # A chat's row in a sidebar may have the start of its text as `preview`.
+        is_text = folded == "preview" and isinstance(value, str) and value.lower() not in _YES
+        if _PREVIEW.fullmatch(folded) and value and not is_text:
             raise TypeError(f"{method}() has no preview, and has sent nothing; leave that out")
 
 
