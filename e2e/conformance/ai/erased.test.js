@@ -66,7 +66,7 @@ test('a purge stops the model in the middle of a step', async () => {
   let signal;
   const endless = async function* (call) {
     signal = call.signal;
-    await gate().opened;
+    yield await gate().opened; // which never opens
   };
   const response = await reply(id, endless, { owner: { user: 'ann' } });
   await until(() => signal);
