@@ -239,13 +239,17 @@ func (d *differ) hasChangedCopy(s interval) bool {
 // hideClosingBlocks hides the copies of the request's closing block, and takes them out of s.stored. Otherwise
 // the correction of the question before one would seem to replace several messages.
 func (d *differ) hideClosingBlocks(s *interval) {
+	if d.closing == 0 {
+		return
+	}
 	block := slices.Clone(d.sent.list[:d.closing])
 	slices.Reverse(block)
 	// The user may have asked the same again, so the block is certain only from its first reply on.
 	block = block[max(slices.IndexFunc(block, func(e entry) bool { return e.reply }), 0):]
-	for i := len(s.stored) - len(block); len(block) > 0 && i >= 0; i-- {
+	hashes := hashesOf(block)
+	for i := len(s.stored) - len(block); i >= 0; i-- {
 		end := min(i+len(block), len(s.stored))
-		isCopy := slices.Equal(hashesOf(s.stored[i:end]), hashesOf(block))
+		isCopy := slices.Equal(hashesOf(s.stored[i:end]), hashes)
 		if !isCopy || d.writerOf(s.stored[i].at) != gatewayWriter {
 			continue
 		}

@@ -26,10 +26,11 @@ func (m *matcher) asksWithOtherPrompt(at point) bool {
 		return false
 	}
 	for place := m.stored.list[at.j+1].at + 1; place < stored.at; place++ {
-		former, _ := m.log.Former(place)
-		isLiveCopy := m.log.Down(place) == place && textOf(m.log.Shown(place)) == textOf(prompt)
-		wasEdited := m.log.Down(place) == place && textOf(former) == textOf(prompt)
-		if isLiveCopy || wasEdited {
+		if m.log.Down(place) != place {
+			continue
+		}
+		beforeEdit, _ := m.log.Former(place)
+		if textOf(m.log.Shown(place)) == textOf(prompt) || textOf(beforeEdit) == textOf(prompt) {
 			return false
 		}
 	}
