@@ -471,6 +471,7 @@ func TestContract(t *testing.T) {
 		newAuthor(t, seed, applied).converse()
 	}
 	newAuthor(t, 5579, applied).converse() // two questions stay beside a summary
+	newAuthor(t, 4267, applied).converse() // the reply to an oversized question does not fit either
 	for _, rule := range []string{
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
 		"a message exceeds the share", "a note stands for a reply", "a question outlasts a newer one",

@@ -2,19 +2,25 @@ package selector
 
 // An oversized message, such as a long paste, exceeds the ceiling by itself, so no tail can include it.
 // In a chat without tools, the window would then have nothing older, however much room is free. So if a
-// line falls into such a message, the tokens between that line and the tail go to the dialogue:
+// line falls into its exchange, the tokens between that line and the tail go to the dialogue:
 //
 //	                      line
 //	question | reply | oversized | reply | question | reply | question
 //	                       |<- allowance ->|<--------- tail --------->
 //
 // Unlike tool steps, the tail gives up no share. Once the newer messages fill the window, the line has
-// passed the oversized message, and the chat is cut like any other.
+// passed that exchange, and the chat is cut like any other.
 
-// skipsOversized reports whether a line falls into an oversized message, or one stands between the line
-// and the tail that begins at start.
+// skipsOversized reports whether an oversized message stands in the exchange that a line falls into, or
+// between that and the tail that begins at start.
 func (s *cutter) skipsOversized(line, start int) bool {
-	return s.hasOversized(max(s.s.Down(line-1), s.search.lo), start)
+	q := &s.search
+	from := max(s.s.Down(line-1), q.lo)
+	// A long reply may keep every line from reaching its question.
+	if question := s.userBefore(from+1, q.lo, searchMax); question >= 0 {
+		from = question
+	}
+	return s.hasOversized(from, start)
 }
 
 // hasOversized reports whether one of the messages [lo, hi) exceeds the ceiling.
