@@ -48,11 +48,24 @@ async function storedReply(context) {
   return messages.slice(1).map(message => Object.fromEntries(Object.entries(message).filter(([name]) => !added.includes(name))));
 }
 
+// The earlier OpenAI SDK cannot assemble these streams, whoever sends them. Only the newest has a reply to compare.
+const errorsOfEarlierSDK = {
+  'chat: custom tool': /missing choices\[0\]\.tool_calls\[0\]\.function\.name/,
+  'responses: hosted tools': /Unhandled response stream event.*shell_call_command/,
+};
+const expectedErrors = process.env.FASTPACA_TEST_EARLIER ? errorsOfEarlierSDK : {};
+
 for (const [protocol, { assemble, comparable }] of Object.entries(protocols)) {
   for (const [name, events] of Object.entries(streams[protocol])) {
-    test(`${protocol}: ${name}`, async () => {
+    const title = `${protocol}: ${name}`;
+    test(title, async () => {
       const context = `${protocol}-${name.replaceAll(' ', '-')}`;
-      const assembled = await assemble({ role: 'user', content: JSON.stringify(events) }, { headers: { 'X-Fastpaca-Context': context } });
+      const reply = assemble({ role: 'user', content: JSON.stringify(events) }, { headers: { 'X-Fastpaca-Context': context } });
+      if (title in expectedErrors) {
+        await assert.rejects(reply, expectedErrors[title]);
+        return;
+      }
+      const assembled = await reply;
       const stored = await storedReply(context);
       assert.deepEqual(stored.map(comparable), assembled.map(comparable));
     });
