@@ -36,6 +36,7 @@ func (l *liveLog) Former(uint64) (turn.Print, bool) { return turn.Print{}, false
 func (l *liveLog) Resent(uint64) turn.Print         { return turn.Print{} }
 func (l *liveLog) FirstText(uint64) []byte          { return nil }
 func (l *liveLog) IsEdit(uint64) bool               { return false }
+func (l *liveLog) IsFromTurn(uint64) bool           { return true }
 func (l *liveLog) CountPurged(_, _ uint64) int      { return 0 }
 
 func TestWorkIsLinear(t *testing.T) {

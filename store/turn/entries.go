@@ -20,6 +20,8 @@ type Log interface {
 	Resent(place uint64) Print
 	// IsEdit reports whether a place has only the new text of an earlier one.
 	IsEdit(place uint64) bool
+	// IsFromTurn reports whether the gateway is known to have stored the message at a place.
+	IsFromTurn(place uint64) bool
 	// FirstText reads the text of the message that was first stored at a place. It is empty after a failure.
 	FirstText(place uint64) []byte
 	// CountPurged counts the purged messages in a range of places, which may be empty.

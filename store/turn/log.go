@@ -72,6 +72,8 @@ func (l *storedLog) IsEdit(place uint64) bool {
 	return live && shownAt != place
 }
 
+func (l *storedLog) IsFromTurn(place uint64) bool { return l.writerOf(place) == gatewayWriter }
+
 func (l *storedLog) Declined(place uint64) Print {
 	// A declined turn takes the filtered turn before it along, whose messages have no mark.
 	var previous Print

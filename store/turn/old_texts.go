@@ -47,7 +47,8 @@ func (m *matcher) editsByOldText() map[uint64]Print {
 			continue
 		}
 		for hash := range m.hiddenBetween(m.stored.get(j+1).at, e.at) {
-			if isReplyHash(hash) {
+			// A turn stores a resent reply without a record, when its user returns to that branch.
+			if isReplyHash(hash) && !m.log.IsFromTurn(e.at) {
 				edits[hash] = e.Print
 			}
 		}

@@ -99,6 +99,8 @@ func (l testLog) Resent(place uint64) Print { return l[place-1].resent }
 
 func (l testLog) IsEdit(place uint64) bool { return l[place-1].edit }
 
+func (l testLog) IsFromTurn(place uint64) bool { return l[place-1].shown.recorded }
+
 func (l testLog) FirstText(place uint64) []byte { return []byte(l[place-1].firstText) }
 
 func (l testLog) CountPurged(from, to uint64) (n int) {

@@ -1,0 +1,21 @@
+package gateway_test
+
+import "testing"
+
+// A turn stores a resent reply again, without a record of its own. That is no edit by the back end.
+func TestUserSwitchesBetweenReplies(t *testing.T) {
+	afterSwitch := func(steps ...string) []string {
+		return append([]string{"Q1 > A1", "Q1 A1 Q2 > Aparis", "Q1 A1 Q2 > Atokyo", "Q1 A1 Q2 Aparis Q3 > A3"}, steps...)
+	}
+	for _, mode := range []string{"auto", "full", "record"} {
+		t.Run(mode, func(t *testing.T) {
+			playAll(t, mode, []script{
+				{name: "to the second", read: "Q1 A1 Q2 Atokyo Q4", steps: afterSwitch("Q1 A1 Q2 Atokyo Q4 > A4")},
+				{name: "after a restart", read: "Q1 A1 Q2 Atokyo Q4 A4 Q5",
+					steps: afterSwitch("restart", "Q1 A1 Q2 Atokyo Q4 > A4", "Q1 A1 Q2 Atokyo Q4 A4 Q5 > A5")},
+				{name: "and back", read: "Q1 A1 Q2 Aparis Q3 A3 Q5",
+					steps: afterSwitch("Q1 A1 Q2 Atokyo Q4 > A4", "Q1 A1 Q2 Aparis Q3 A3 Q5 > A5")},
+			})
+		})
+	}
+}
