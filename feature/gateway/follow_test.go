@@ -36,6 +36,9 @@ func TestFullFollowsTheUser(t *testing.T) {
 			"Q1 A1 Qyes A2 Q3 A3 Qyes A4 Q5 > A5", "Q1 A1 Qyes A2 Q5 A5 Q6 > A6",
 		}},
 
+		{name: "a system message goes with its exchange", read: "Q1 A1 Q3 A3 Q4",
+			steps: []string{"Q1 > A1", "Q1 A1 S Q2 > A2", "Q1 A1 S Q2 A2 Q3 > A3", "Q1 A1 Q3 A3 Q4 > A4"}},
+
 		{name: "a missing beginning", read: "Q1 A1 Q2 A2 Q3 A3 Q4", steps: afterThree("Q3 A3 Q4 > A4")},
 		{name: "a summary at the start", read: "Qsum Aok Q2 A2 Q3 A3 Q4", live: "Q1 A1 Q2 A2 Q3 A3 Q4 A4",
 			steps: afterThree("Qsum Aok Q2 A2 Q3 A3 Q4 > A4")},

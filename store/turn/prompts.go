@@ -1,6 +1,9 @@
 package turn
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
 // Some clients put their system prompt, or retrieved documents, after the history, and leave that
 // message out of the next request. Each turn stores its own, so the window would have all of them:
@@ -10,6 +13,9 @@ import "slices"
 //
 // Such a late prompt is hidden once a resent history omits it, like a regenerated reply. A note that the
 // back end has stored looks the same, and the model must read it. So amend.go checks the writer.
+//
+// A prompt before a question may also state a fact once, such as "The user has logged in." It stays until a
+// request brings another one. A prompt after the question instructs only that reply.
 
 // asksWithOtherPrompt reports whether a request regenerates the reply after a point, but has a new system message
 // right before its question, such as other retrieved documents. Both are then stored again, like an edit.
@@ -48,7 +54,9 @@ func (m *matcher) findOmittedPrompts(j int) {
 	copies := map[uint64]int{}
 	newest := m.sent.get(m.sent.firstQuestion(0))
 	var beforeQuestion uint64 // counts the new prompts there
+	bringsPrompt := false
 	for _, e := range m.sent.prompts {
+		bringsPrompt = bringsPrompt || e.at+1 >= newest.at || int(e.at) > m.First
 		if int(e.at) <= m.First {
 			copies[e.arguments]++
 		} else if e.at < newest.at {
@@ -83,6 +91,8 @@ func (m *matcher) findOmittedPrompts(j int) {
 		case older.at == 0 && e.at < oldest.at && len(m.OmittedPrompts) == 0:
 			// It opens the context, and may be rules that the client sends only once. Only a later
 			// prompt that is omitted too shows that the client replaces them in each turn.
+		case !bringsPrompt && m.opensResentExchange(e.at):
+			// Nothing replaces it.
 		case e.at >= from:
 			m.OmittedPrompts = append(m.OmittedPrompts, e.at)
 		}
@@ -93,4 +103,11 @@ func (m *matcher) findOmittedPrompts(j int) {
 			m.UnstoredPrompts = append(m.UnstoredPrompts, e.Print)
 		}
 	}
+}
+
+// opensResentExchange reports whether a stored question follows a place, and the request has it or its reply.
+func (m *matcher) opensResentExchange(place uint64) bool {
+	j := sort.Search(len(m.stored.list), func(j int) bool { return m.stored.list[j].at < place }) - 1
+	isResent := func(j int) bool { return m.stored.has(j) && len(m.sent.with(m.stored.list[j].hash)) > 0 }
+	return m.stored.get(j).asks() && (isResent(j) || isResent(j-1))
 }
