@@ -9,6 +9,7 @@ import "slices"
 //	                     q1 a1 q2 q3 a3 q4     hide a2
 //	                     q1 a1 q2' a2 q3 a3 q4 edit q2
 //	                     q2 a2 q3 a3 q4        none: a request may begin anywhere
+//	                     q1 q3 a3 q4           none: a pinned head; see pinned.go
 //	                     q1 sum q3 a3 q4       none: a compaction, which the model reads
 //
 // Equal messages pair up, and each interval between two pairs is judged by itself. The back end's messages
@@ -42,6 +43,7 @@ type change struct {
 type inspector interface {
 	writerOf(place uint64) writer
 	wasHidden(Print) bool
+	lastHiding(after, before uint64) (seq uint64, found bool)
 	compare(place uint64, index int) likeness
 	hasOnlyFiles(place uint64) bool
 }
@@ -433,6 +435,7 @@ func (d *differ) hideOmitted(s interval) {
 	for s.continuesAnswer() && kept > 0 && !s.stored[kept-1].asks() {
 		kept--
 	}
+	var omitted []entry
 	inHiddenExchange := false
 	for i, e := range s.stored {
 		_, isDialogue := slices.BinarySearch(dialogue, i)
@@ -454,9 +457,17 @@ func (d *differ) hideOmitted(s interval) {
 		case e.asks() && !s.lacksReplyTo(i) && d.hasOnlyFiles(e.at):
 			d.lacksFiles = true
 		default:
-			d.hidden = append(d.hidden, e.at)
+			omitted = append(omitted, e)
 			inHiddenExchange = inHiddenExchange || e.asks()
 		}
+	}
+	hasTail := !s.newer.stored.IsBlank()
+	if hasTail && d.followsPinnedHead(s.older.stored, omitted) {
+		d.incomplete = true
+		return
+	}
+	for _, e := range omitted {
+		d.hidden = append(d.hidden, e.at)
 	}
 }
 

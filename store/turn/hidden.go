@@ -70,22 +70,44 @@ func (l *storedLog) isHiddenByTurn(seq uint64) bool {
 	if hider != unknownWriter {
 		return hider == gatewayWriter
 	}
+	later, ok := l.recordThatHides(seq)
+	if !ok {
+		return false
+	}
 	hider = backEndWriter
-	for later := seq + 1; later <= l.Last() && hider == backEndWriter; later++ {
-		if !l.print(later).hides {
-			continue
-		}
-		json, ok := l.history.Lookup(later)
-		if !ok {
-			return false
-		}
-		r := record.Of(json)
-		if r != nil && r.Seq == later && r.Hidden.Has(seq) {
-			hider = gatewayWriter
-		}
+	if later <= l.Last() {
+		hider = gatewayWriter
 	}
 	if l.err == nil {
 		l.leader.hiders.Put(l.seqKey(seq), hider)
 	}
 	return hider == gatewayWriter
+}
+
+// recordThatHides returns the seq of the record that lists a hidden seq, or the next seq of the log if none does.
+func (l *storedLog) recordThatHides(seq uint64) (later uint64, ok bool) {
+	for later = seq + 1; later <= l.Last(); later++ {
+		if !l.print(later).hides {
+			continue
+		}
+		json, ok := l.history.Lookup(later)
+		if !ok {
+			return 0, false
+		}
+		r := record.Of(json)
+		if r != nil && r.Seq == later && r.Hidden.Has(seq) {
+			break
+		}
+	}
+	return later, true
+}
+
+// lastHiding returns the end of the turn that has hidden the newest question or reply between two places.
+func (l *storedLog) lastHiding(after, before uint64) (seq uint64, found bool) {
+	for place := before - 1; place > after && before-place <= maxSoughtTurn; place-- {
+		if l.Down(place) != place && !l.print(place).IsBlank() && l.isHiddenByTurn(place) {
+			return l.recordThatHides(place)
+		}
+	}
+	return 0, false
 }

@@ -23,6 +23,7 @@ const (
 	summarizedOne                             // the client's summary has stood for a single question
 	revisedWithPrompt                         // a changed history has come with a new prompt
 	restarted                                 // the node has lost what it had in memory
+	grewGap                                   // the user has deleted the exchange after a deleted message
 )
 
 func (o *oracle) met(s situation) bool { return o.situations&s != 0 }
@@ -91,6 +92,14 @@ func (c *chat) noteSummarized(replaced []exchange) {
 	if len(c.dialogue(replaced)) == 1 {
 		c.situations |= summarizedOne
 	}
+}
+
+// noteGap records the situations of the deletion of an exchange before the newest.
+func (c *chat) noteGap(index int) {
+	if c.tab[index].followsGap || c.tab[index-1].omitted {
+		c.situations |= grewGap
+	}
+	c.tab[index+1].followsGap = true
 }
 
 // noteSide records the situations of a side request.
@@ -217,6 +226,11 @@ var causes = []cause{
 		name:    "side-as-turn",
 		why:     "Ambiguous: outside record, a title or a sub-agent with the context's id is a new question, or with full a new first one.",
 		applies: func(c *chat) bool { return c.mode != record && c.met(sideWithoutHistory) },
+	},
+	{
+		name: "growing-gap", checks: []check{storedRejected, forgotten, readDeleted, recallUnused, summaryUnused},
+		why:     "Ambiguous: with full, the deletion of the exchange after a deleted one may also be a sliding tail, so it waits for two turns.",
+		applies: func(c *chat) bool { return c.mode == full && c.met(grewGap) },
 	},
 	{
 		name: "hidden-twin", checks: []check{lost, unread, forgotten},

@@ -36,6 +36,8 @@ type exchange struct {
 	shortened bool
 
 	regenerated bool
+	// followsGap says that the user has deleted the exchange before it.
+	followsGap bool
 }
 
 // chat is one conversation: its client, its user and its back end.

@@ -88,6 +88,7 @@ func (c *chat) noteDeletion(index int) {
 		c.noteReplacement(c.tab[index:])
 		return
 	}
+	c.noteGap(index)
 	for _, m := range e.marks() {
 		c.unsynced[m]++
 	}
