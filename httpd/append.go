@@ -18,6 +18,7 @@ import (
 //
 //	1. read the head: the context, the media type, the key       each way reads its own form
 //	   and learn how messages of the context are read            Op.Prepare, or TryPrepare
+//	   and check if_incarnation                                  Op.GuardCommit, or TryGuard
 //	2. parse and check the body, count its tokens                Op.EncodeAppend
 //	3. stamp the command with the context and the key            Op.EncodeAppend
 //	4. submit it to the shard, which calls back or wakes us      Store.Do, or Config.Submit

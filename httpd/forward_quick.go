@@ -54,8 +54,14 @@ func (h *quickHead) appendForwarded(dst, text []byte) []byte {
 	mask := len(dst) + 2
 	dst = append(dst, forwardVersion, forwardPost, 0)
 	n := len(contextsPrefix) + len(h.id) + len("/messages?")
+	if h.incarnation != nil {
+		n += len(quickGuard) + len(h.incarnation)
+	}
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(n))
 	dst = append(append(append(dst, contextsPrefix...), h.id...), "/messages?"...)
+	if h.incarnation != nil {
+		dst = append(append(dst, quickGuard...), h.incarnation...)
+	}
 	if len(h.contentType) > 0 {
 		dst[mask] |= 1 << requestContentType
 		dst = binary.LittleEndian.AppendUint16(dst, uint16(len(h.contentType)))

@@ -92,22 +92,22 @@ func (s *Server) takeAppend(frame []byte) (a *takenAppend) {
 	if key != nil && !validKey(key) {
 		return nil
 	}
-	path := f.target
-	if n := len(path); n > 0 && path[n-1] == '?' { // an empty query
-		path = path[:n-1]
+	path, incarnation, ok := cutGuard(f.target)
+	if !ok {
+		return nil
 	}
-	route, rawID := match(path) // a path with a query does not match: no id holds a question mark
+	route, rawID := match(path)
 	if route != routeMessages || len(f.body) == 0 || len(f.body) > s.cfg.MaxBodyBytes {
 		return nil
 	}
-	return s.take(rawID, f.body, 0, key, true)
+	return s.take(rawID, incarnation, f.body, 0, key, true)
 }
 
 // take prepares an append whose head has been looked at: its body begins at text[body]. It returns
 // nil where the request is for the plain way. That includes a request on which the parser panics:
 // the plain way answers it with a 500. Without a request for the shard, the append is another
 // node's: it has been checked no further.
-func (s *Server) take(rawID, text []byte, body int, key []byte, forwarded bool) (a *takenAppend) {
+func (s *Server) take(rawID, incarnation, text []byte, body int, key []byte, forwarded bool) (a *takenAppend) {
 	if s.taken.Add(1) > maxTaken {
 		s.taken.Add(-1)
 		return nil
@@ -135,7 +135,7 @@ func (s *Server) take(rawID, text []byte, body int, key []byte, forwarded bool) 
 		}
 		return t
 	}
-	if !w.TryPrepare() {
+	if !w.TryPrepare() || !w.TryGuard(incarnation) {
 		return nil
 	}
 	r, err := w.EncodeAppend(store.Write{Body: t.text[body:], Key: key})

@@ -1,16 +1,21 @@
 package httpd
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/fastpaca/context-store/store/turn"
+)
 
 // quickHead is the head of an append in the form that the quick way accepts. Slices are parts of
 // the bytes that were parsed.
 //
-//	POST /v1/contexts/{id}/messages HTTP/1.1 CRLF   id of unreserved characters, no query
+//	POST /v1/contexts/{id}/messages HTTP/1.1 CRLF   id of unreserved characters; for a query see cutGuard
 //	name: value CRLF                                 printable ASCII, no folding; see quickHeaders
 //	CRLF
 //	Content-Length bytes, at most quickMaxBody
 type quickHead struct {
 	id                     []byte
+	incarnation            []byte // nil: no precondition
 	contentType            []byte
 	authorization          []byte
 	key                    []byte // Idempotency-Key; nil: none
@@ -21,8 +26,21 @@ type quickHead struct {
 
 const (
 	quickMethod  = "POST " + contextsPrefix
-	quickPathEnd = "/messages HTTP/1.1"
+	quickPathEnd = "/messages"
+	quickVersion = " HTTP/1.1"
+	quickGuard   = turn.GuardParameter + "="
 )
+
+// cutGuard splits a target into its path and the value of if_incarnation, which is nil without a query.
+// It returns false for any other query, and for a value that needs decoding.
+func cutGuard(target []byte) (path, incarnation []byte, ok bool) {
+	path, query, _ := bytes.Cut(target, []byte("?"))
+	if len(query) == 0 {
+		return path, nil, true
+	}
+	incarnation, ok = bytes.CutPrefix(query, []byte(quickGuard))
+	return path, incarnation, ok && len(incarnation) > 0 && all(incarnation, byteOfID)
+}
 
 // parse reads the head at the beginning of b. It returns false if the head is incomplete, if it is
 // not one for the quick way, or if another request follows in b.
@@ -34,11 +52,19 @@ func (h *quickHead) parse(b []byte) bool {
 	if !ok {
 		return false
 	}
-	id, ok := bytes.CutSuffix(line, []byte(quickPathEnd))
+	target, ok := bytes.CutSuffix(line, []byte(quickVersion))
+	if !ok {
+		return false
+	}
+	path, incarnation, ok := cutGuard(target)
+	if !ok {
+		return false
+	}
+	id, ok := bytes.CutSuffix(path, []byte(quickPathEnd))
 	if !ok || len(id) == 0 || !all(id, byteOfID) {
 		return false
 	}
-	*h = quickHead{id: id}
+	*h = quickHead{id: id, incarnation: incarnation}
 	length, host := 0, false
 	for {
 		if line, at, ok = crlfLine(b, at); !ok {

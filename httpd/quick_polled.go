@@ -19,7 +19,7 @@ func (p *poller) take(c *conn, request []byte) bool {
 	if !h.parse(request) || h.size != len(request) || !c.admitQuick() || !c.passesGate() {
 		return false
 	}
-	a := s.take(h.id, request, h.body, h.key, false)
+	a := s.take(h.id, h.incarnation, request, h.body, h.key, false)
 	if a == nil {
 		return false
 	}

@@ -58,7 +58,7 @@ func (c *conn) serveQuick(request []byte) (done bool) {
 		}
 		return done
 	}
-	if !w.TryPrepare() {
+	if !w.TryPrepare() || !w.TryGuard(h.incarnation) {
 		return false
 	}
 	r, err := w.EncodeAppend(store.Write{Body: text, Key: h.key})

@@ -309,6 +309,7 @@ func FuzzQuickHead(f *testing.F) {
 	f.Add([]byte(good))
 	f.Add([]byte(strings.Replace(good, "Host", "Idempotency-Key: a b\r\nHost", 1)))
 	f.Add([]byte(strings.Replace(good, "Host", "Authorization: Bearer k\r\nConnection: keep-alive\r\nX-y_z:\t a b \r\nhOst", 1)))
+	f.Add([]byte(strings.Replace(good, "/messages", "/messages?if_incarnation=1.2", 1)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var h quickHead
 		if !h.parse(b) || len(b) < h.size {
@@ -318,8 +319,10 @@ func FuzzQuickHead(f *testing.F) {
 		r := bufio.NewReader(bytes.NewReader(b))
 		require.NoError(t, req.Read(r), "%q", b)
 		require.Zero(t, r.Buffered())
-		require.Equal(t, contextsPrefix+string(h.id)+"/messages", string(req.RequestURI()))
-		route, id := match(req.RequestURI())
+		path, _, _ := bytes.Cut(req.RequestURI(), []byte("?"))
+		require.Equal(t, contextsPrefix+string(h.id)+"/messages", string(path))
+		require.Equal(t, string(h.incarnation), strings.TrimPrefix(string(req.URI().QueryString()), quickGuard))
+		route, id := match(path)
 		require.Equal(t, routeMessages, route)
 		require.Equal(t, string(h.id), string(id))
 		require.Equal(t, string(b[h.body:]), string(req.Body()))

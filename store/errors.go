@@ -169,6 +169,8 @@ func (op *Op) Check(r *state.Result) error {
 		return seqConflict("the import begins at seq", op.Parser.FirstSeq(), r.Version, r.LastSeq, "continue after that message")
 	case r.Code != state.CodeConflict:
 		return Outcome(r.Code)
+	case op.hasLostTarget(r): // the fast paths submit their commands themselves
+		return Outcome(state.CodeUnavailable)
 	}
 	switch r.Conflict {
 	case state.ConflictVersion:

@@ -127,6 +127,29 @@ func (op *Op) GuardCommit(holds func(*state.View) error) error {
 	return nil
 }
 
+// TryGuard is GuardCommit for an append on a fast path. It follows TryPrepare, and takes no round trip.
+// It returns false unless this node knows that the context has this incarnation. Nil is no precondition.
+func (op *Op) TryGuard(incarnation []byte) bool {
+	if incarnation == nil {
+		return true
+	}
+	op.View.Wanted = state.HeadOnly
+	code := op.store.Node.Peek(op.ID, &op.View)
+	op.View.Wanted = state.AllMessages
+	if code != state.CodeOK || Incarnation(&op.View) != string(incarnation) {
+		return false
+	}
+	op.target = op.View.Context()
+	op.pooledRequest().For = op.target
+	return true
+}
+
+// hasLostTarget reports whether a command was rejected because the guarded context is gone. A retry
+// finds out why. Apply sets the version, so a conflict without one is that of Request.For.
+func (op *Op) hasLostTarget(r *state.Result) bool {
+	return op.target != nil && r.Conflict == state.ConflictEdited && r.Version == 0
+}
+
 // Incarnation returns a value that differs between contexts that have had the same id. A version
 // does not tell them apart, since each counts from 0.
 func Incarnation(v *state.View) string {
@@ -162,9 +185,7 @@ func (op *Op) submit(cmd []byte, planned *state.Context) *state.Result {
 	op.Waited += time.Since(began)
 	// A command may have failed because another node leads, which then carries out the write.
 	op.confirmed = r.Result.Code == state.CodeOK
-	// Apply sets the version, so this conflict is that of Request.For. The guarded context is
-	// gone, and a retry finds out why.
-	if op.target != nil && r.Result.Conflict == state.ConflictEdited && r.Result.Version == 0 {
+	if op.hasLostTarget(&r.Result) {
 		r.Result = state.Result{Code: state.CodeUnavailable}
 	}
 	return &r.Result
