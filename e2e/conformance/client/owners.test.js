@@ -203,10 +203,11 @@ const PRECONDITIONS = [{ ifVersion: 99 }, { if_version: 99 }, { ifMetadataVersio
 test('a purge by filter fails before it drops a restriction', async () => {
   const owner = newOwner();
   const { client, requests } = watched();
-  for (const options of [...PREVIEWS, ...FILTER_FIELDS, METADATA, ...PRECONDITIONS, { owner: newOwner() }, { owner: 'u7' }, { owner: { user: undefined } }]) {
+  const unusable = [newOwner(), { org: undefined }, 'pinned', new Map([['org', 'o']])].map(metadata => ({ metadata }));
+  for (const options of [...PREVIEWS, ...FILTER_FIELDS, ...PRECONDITIONS, ...unusable, { owner: newOwner() }, { owner: 'u7' }, { owner: { user: undefined } }]) {
     await assert.rejects(client.purgeContexts({ owner }, options), TypeError, JSON.stringify(options));
   }
-  await assert.rejects(client.purgeContexts({}, { owner }), /put it in the filter/);
+  for (const options of [{ owner }, METADATA]) await assert.rejects(client.purgeContexts({}, options), /put it in the filter/);
   assert.deepEqual(requests, []);
 });
 
@@ -227,6 +228,36 @@ test('a purge by filter accepts metadata that its filter has', async () => {
     await newChat({ ...owner, org: 'o' });
     assert.equal((await admin.purgeContexts({ [field]: { ...owner, org: 'o' } }, { metadata: owner })).count, 1);
   }
+});
+
+test('a purge by filter accepts metadata that all of its chats have', async () => {
+  for (const metadata of [{}, { app: 'shop', pinned: false }]) {
+    const owner = newOwner();
+    await newChat({ ...owner, ...metadata });
+    assert.equal((await admin.purgeContexts({ owner }, { owner, metadata })).count, 1);
+  }
+});
+
+test('a purge by filter erases nothing if the metadata in its options would spare a chat', async () => {
+  const owner = newOwner();
+  await newChat({ ...owner, pinned: false });
+  await newChat({ ...owner, pinned: true });
+  // The server rejects the second as a filter.
+  for (const options of [METADATA, { metadata: { tags: [{}] } }]) {
+    await assert.rejects(admin.purgeContexts({ owner }, options), { name: 'TypeError', message: /put it in the filter/ });
+  }
+  assert.equal((await admin.previewPurge({ owner })).count, 2);
+});
+
+test('a purge by filter spares a chat that gets other metadata after the check', async () => {
+  const owner = newOwner();
+  const id = await newChat({ ...owner, pinned: false });
+  const pinBeforePurge = async (url, init) => {
+    if (!JSON.parse(init.body).dry_run) await admin.conversation(id).updateMetadata({ pinned: true });
+    return fetch(url, init);
+  };
+  const { client } = watched({ fetch: pinBeforePurge });
+  assert.equal((await client.purgeContexts({ owner }, METADATA)).count, 0);
 });
 
 /** Creates a chat, and returns the options of a list that has it. Each later change takes it out of that list. */

@@ -6,7 +6,7 @@ import { follow } from './follow.js';
 import { rememberOwner } from './owned-writes.js';
 import { checkOwner, requireOwner } from './owner.js';
 import { forPin } from './pin.js';
-import { narrowFilter, rejectMisplaced } from './restrictions.js';
+import { addedMetadata, narrowFilter, narrowIfSame, rejectMisplaced } from './restrictions.js';
 import { sendSearch, timeOf } from './search.js';
 import { Transport, isRead, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
 import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Owner, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
@@ -245,7 +245,13 @@ export class FastpacaClient {
     if (!options?.dryRun) rejectMisplaced(filter, options);
     const known = this.transport.checks.options('purgeContexts', options);
     if (known?.dryRun) return this.previewPurge(narrowFilter('purgeContexts', filter, options) as AnyFilter, known);
-    const body = purgeBody(this.transport.checks.purge('purgeContexts', filter, options));
+    const selection = this.transport.checks.purge('purgeContexts', filter, options);
+    const added = addedMetadata(selection, options);
+    // The previews must not use the purge's idempotency key.
+    const { signal, timeoutMs, headers } = { ...known } as RequestOptions;
+    const previewOptions = { signal, timeoutMs, headers, allIds: true };
+    const idsOf = async (one: object) => (await this.previewPurge(one as AnyFilter, previewOptions)).ids;
+    const body = purgeBody(added ? await narrowIfSame(selection, added, idsOf) : selection);
     return this.transport.send('POST', '/purges', { ...known, body }, expecting('purged_at'));
   }
 

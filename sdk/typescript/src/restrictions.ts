@@ -153,24 +153,59 @@ export function withIfVersion<T>(method: string, given: unknown, known: T): T {
   return { ...known, ifVersion: (known as Fields)['ifVersion'] ?? version };
 }
 
-/** Fails if the options of a purge by filter have a restriction that its filter lacks. */
+/** Fails if the options of a purge by filter have a restriction that its filter lacks. For `metadata`, see `addedMetadata`. */
 export function rejectMisplaced(filter: Fields, options: unknown): void {
   for (const [name, value] of entriesOf(options)) {
     const problem = `purgeContexts() has no option "${name}", and has sent nothing`;
     if (PRECONDITIONS.has(fold(name))) throw new TypeError(`${problem}; pass ifVersion to the purge() of each conversation`);
-    const isFilterField = FILTER_FIELDS.has(fold(name)) || fold(name) === 'metadata';
-    if (!isFilterField || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;
-    // Other metadata may be a setting, such as a first title, but looks just like a restriction, such as { pinned: false }.
-    if (fold(name) === 'metadata' && selectsOnly(filter, value)) continue;
-    throw new TypeError(`${problem}; put it in the filter, as in purgeContexts({ ...filter, ${name} }), or leave it out`);
+    if (!FILTER_FIELDS.has(fold(name)) || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;
+    throw misplaced(name, 'sent');
   }
 }
 
-/** Reports whether all that a filter selects has this metadata. */
-function selectsOnly(filter: Fields, metadata: unknown): boolean {
-  const fields: Fields = { ...filter?.['metadata'], ...filter?.['owner'] };
-  const isRequired = ([name, value]: [string, unknown]) => name in fields && String(fields[name]) === String(value);
-  return isOwner(metadata) && Object.entries(metadata).every(isRequired);
+function misplaced(name: string, done: 'sent' | 'erased'): TypeError {
+  const advice = `put it in the filter, as in purgeContexts({ ...filter, ${name} }), or leave it out`;
+  return new TypeError(`purgeContexts() has no option "${name}", and has ${done} nothing; ${advice}`);
+}
+
+/** Returns the `metadata` in the options of a purge that its filter lacks, if there is any. The filter has its owner in its metadata. */
+export function addedMetadata(filter: Fields, options: unknown): Fields | undefined {
+  const required: Fields = filter?.['metadata'] ?? {};
+  const added: Fields = {};
+  for (const [option, metadata] of entriesOf(options).filter(([name]) => fold(name) === 'metadata')) {
+    if (typeof metadata !== 'object' || Symbol.iterator in metadata) throw misplaced(option, 'sent');
+    for (const [name, value] of Object.entries(metadata)) {
+      const isRequired = Object.hasOwn(required, name);
+      if (isRequired && String(required[name]) === String(value)) continue;
+      // An undefined value is usually a missing login. Metadata must not turn a filter that selects nothing into a purge.
+      if (isRequired || value === undefined || !selectsAny(filter)) throw misplaced(option, 'sent');
+      added[name] = value;
+    }
+  }
+  return isOwner(added) ? added : undefined;
+}
+
+/**
+ * Returns the filter with the added metadata, and fails if that spares a conversation. The metadata may be a setting, such as
+ * a first title, or a restriction, such as { pinned: false }. Both look alike, so the purge runs only if it is the same for both.
+ */
+export async function narrowIfSame(filter: Fields, added: Fields, idsOf: (filter: Fields) => Promise<string[]>): Promise<Fields> {
+  const narrowed = { ...filter, metadata: { ...filter['metadata'], ...added } };
+  const selected = await idsOf(filter);
+  let matching: Set<string>;
+  try {
+    matching = new Set(await idsOf(narrowed));
+  } catch (error) {
+    // A filter accepts fewer fields and values than the settings do.
+    throw hasCode(error, 'invalid_query') ? misplaced('metadata', 'erased') : error;
+  }
+  if (selected.some(id => !matching.has(id))) throw misplaced('metadata', 'erased');
+  return narrowed;
+}
+
+/** Reports whether a filter has a field that selects conversations. The server rejects one without. */
+function selectsAny(filter: Fields): boolean {
+  return filter?.['owner'] !== undefined || filter?.['metadata'] !== undefined || filter?.['updatedBefore'] !== undefined;
 }
 
 /** Returns the filter of a purge, narrowed to the owners in its options. */
@@ -182,9 +217,8 @@ export function narrowFilter(method: string, filter: Fields, options: Fields | u
     owners.push(owner);
   }
   if (owners.length === 0) return filter;
-  // The server rejects a filter that selects nothing. An owner must not turn that mistake into a purge.
-  const selects = filter?.['owner'] !== undefined || filter?.['metadata'] !== undefined || filter?.['updatedBefore'] !== undefined;
-  if (!selects) throw new TypeError(`${method}() has no option "owner", and has sent nothing; put it in the filter, as in ${method}({ owner })`);
+  // An owner must not turn a filter that selects nothing into a purge.
+  if (!selectsAny(filter)) throw new TypeError(`${method}() has no option "owner", and has sent nothing; put it in the filter, as in ${method}({ owner })`);
   if ('owner' in filter && !isOwner(filter['owner'])) return filter; // its own check fails
   const fields: Fields = { ...filter['owner'] };
   for (const [name, value] of owners.flatMap(owner => Object.entries(owner))) {
