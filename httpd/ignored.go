@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
-	"github.com/fastpaca/context-store/store/body"
 )
 
 // Parameters and fields that the server does not know are ignored, since clients send what later
@@ -157,7 +156,7 @@ func (c *conn) nameIgnored(w *work, status int, text []byte) {
 		return
 	}
 	var room [ignoredNames + 1][]byte
-	names := w.Parser.AppendIgnored(room[:0], body.FieldsOfAppend, text)
+	names := w.Parser.AppendIgnored(room[:0], appendOperation.fields, text)
 	at := bytes.Index(out, []byte(quickHeadEnd))
 	if len(names) == 0 || at < 0 {
 		return

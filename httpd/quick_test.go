@@ -80,6 +80,7 @@ var appendBodies = []string{
 	`{"message":` + textMessage("stale") + `,"if_version":1}`, // 409
 	`{"message":` + textMessage("unknown") + `,"if_verson":1,"x":2}`,
 	`{"message":` + textMessage("stale, unknown") + `,"if_verson":1,"if_version":1}`,
+	`{"message":` + textMessage("settings without create") + `,"context":{"owner":{"user":"u7"}}}`,
 }
 
 // TestQuickAnswersAsFasthttpDoes: same requests, same state, same bytes.
