@@ -31,6 +31,24 @@ func (m *matcher) returnsToReply(at point) bool {
 	return m.hiddenBetween(m.stored.get(at.j).at, end)[m.sent.list[at.i-1].hash]
 }
 
+// isOtherBranch reports whether the user has returned to messages that a turn has replaced by the stored ones
+// of an interval. Both branches go on with the same text, such as "Done.", so Match has not seen the fork.
+func (d *differ) isOtherBranch(s *interval) bool {
+	dialogue := s.dialogue()
+	// The stored copy of a closing block would look like another question.
+	if len(s.sent) == 0 || len(dialogue) == 0 || d.closing > 0 {
+		return false
+	}
+	sent, live := s.sent[len(s.sent)-1], s.stored[dialogue[len(dialogue)-1]]
+	// With whole exchanges, the back end may have deleted the sent ones, and the user the stored ones.
+	sharesReply := sent.asks() && live.asks() && s.newer.stored.reply
+	sharesQuestion := sent.reply && live.reply && len(s.sent) == 1 && len(dialogue) == 1
+	if !sharesReply && !sharesQuestion {
+		return false
+	}
+	return d.hiddenBetween(s.older.stored.at, live.at)[sent.hash] && d.log.IsFromTurn(live.at)
+}
+
 // isNewStep reports whether the sent message after a point is a tool step, and none was purged there.
 func (m *matcher) isNewStep(at point) bool {
 	if !m.FullHistory || !m.sent.list[at.i-1].step {

@@ -265,6 +265,9 @@ func (d *differ) hideClosingBlocks(s *interval) {
 // withoutOldTexts returns s.sent without the messages that the back end has deleted or replaced. It takes
 // their replacements out of s.stored.
 func (d *differ) withoutOldTexts(s *interval, gone map[[2]uint64]bool) (rest []entry) {
+	if d.isOtherBranch(s) {
+		return s.sent
+	}
 	for _, e := range s.sent {
 		sameKind := func(stored entry) bool { return !stored.IsBlank() && stored.reply == e.reply && !stored.step }
 		isEdit := func(stored entry) bool { return sameKind(stored) && stored.edited }
