@@ -291,14 +291,21 @@ func (c *Conversation) Restore(ctx context.Context) (*Info, error) {
 // Purge deletes the conversation for good, with its text on all disks of the cluster. Erasure says
 // when that is done.
 func (c *Conversation) Purge(ctx context.Context) (*Erasure, error) {
-	c.pin.Store(nil)
-	return c.erase(ctx, http.MethodPost, c.path("/purge"), nil)
+	return c.purge(ctx, c.path("/purge"), nil)
 }
 
 // PurgeIf is Purge that fails with ErrConflict unless the conversation has this version.
 func (c *Conversation) PurgeIf(ctx context.Context, version int64) (*Erasure, error) {
-	c.pin.Store(nil)
-	return c.erase(ctx, http.MethodPost, c.path("/purge/if"), withVersion(url.Values{}, &version))
+	return c.purge(ctx, c.path("/purge/if"), withVersion(url.Values{}, &version))
+}
+
+// purge erases the conversation, and then unties c from it.
+func (c *Conversation) purge(ctx context.Context, path string, query url.Values) (*Erasure, error) {
+	erasure, err := c.erase(ctx, http.MethodPost, path, query)
+	if err == nil {
+		c.pin.Store(nil)
+	}
+	return erasure, err
 }
 
 // PurgeSummary erases the summary or compaction. The messages that it covered return to the window.

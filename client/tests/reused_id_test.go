@@ -21,6 +21,9 @@ func (s store) testReusedID(t *testing.T) {
 	found, err := s.Get(ctx, next.ID(), ann)
 	require.NoError(t, err)
 
+	// A purge that fails leaves the handle as it was.
+	require.ErrorIs(t, errorOf(found.PurgeIf(ctx, 99)), client.ErrConflict)
+
 	replace(map[string]any{"user": "bob"})
 	before, err := next.Info(ctx)
 	require.NoError(t, err)

@@ -19,6 +19,11 @@ const CHECKS = {
     await client.getOrCreate(id, { owner: ann });
     return client.get(id, ann);
   },
+  'a purge that fails': async id => {
+    const chat = await client.getOrCreate(id, { owner: ann });
+    await assert.rejects(chat.purge({ ifVersion: 99 }), { status: 409 });
+    return chat;
+  },
   'a write': async id => {
     const chat = client.conversation(id);
     await chat.append(message, { create: true, context: { owner: ann } });

@@ -48,6 +48,12 @@ class ReusedId(unittest.IsolatedAsyncioTestCase):
             self.assertFalse((await following.draft_state(draft.key))["open"])
         self.assertEqual(await following.info(), before)
 
+    async def test_a_purge_that_fails_changes_nothing(self) -> None:
+        with self.assertRaises(FastpacaError):
+            await self.chat.purge(if_version=99)
+        await self.replace(BOB)
+        await self.assert_not_found(self.chat.append(MESSAGE))
+
     async def test_a_run_of_an_agent_does_not_either(self) -> None:
         session = FastpacaSession(self.chat.id, self.client, owner=ANN)
         await session.get_items()

@@ -524,10 +524,11 @@ export class Context {
     // A repeated purge returns the receipt. It sends no purge, which could meet a new conversation with this id.
     if (restriction && !(await restriction(this))) return this.erasure(rest);
     forgetOwner(this);
-    unpin(this);
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
-    return this.call('POST', path, { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
+    const erasure: Erasure = await this.call('POST', path, { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
+    unpin(this);
+    return erasure;
   }
 
   /** Says who may still have the text of the newest purge. */

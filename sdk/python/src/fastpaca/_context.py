@@ -259,11 +259,14 @@ class AsyncContext:
     async def purge(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the context permanently, and frees its id."""
         self._checked_owner = None
-        self._pin = None
         if if_version is None:
-            return await self._call(Erasure, "POST", "purge")
-        # An older server rejects this path. On the other one it would ignore the precondition.
-        return await self._call(Erasure, "POST", "purge", "if", body={"if_version": if_version})
+            erasure = await self._call(Erasure, "POST", "purge")
+        else:
+            # An older server rejects this path. On the other one it would ignore the precondition.
+            body = {"if_version": if_version}
+            erasure = await self._call(Erasure, "POST", "purge", "if", body=body)
+        self._pin = None
+        return erasure
 
     async def erasure(self) -> Erasure:
         """Says who may still have the text of the newest purge."""
