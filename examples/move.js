@@ -41,8 +41,10 @@ async function copyChat(db, old) {
 export async function deleteChat(pool, id, user) {
   await pool.query('DELETE FROM chats WHERE id::text = $1 AND user_id = $2', [id, user]) // cascades to messages
   try {
-    const chat = await store.get(String(id), { user })
-    await chat.purge()
+    const chat = store.conversation(String(id))
+    const info = await chat.info() // unlike get, this also finds a soft-deleted chat
+    const owner = info.metadata?.user
+    if (owner != null && String(owner) === String(user)) await chat.purge()
   } catch (error) {
     if (error.code !== 'context_not_found') throw error
   }

@@ -43,7 +43,7 @@ app.delete('/api/chat/:id/stream', c => stopChat(idOf(c), accessOf(c)));
 
 app.get('/api/chats', async c => {
   const chats = [];
-  for await (const { id, metadata } of client.contexts({ owner: { user: userOf(c) }, status: 'active' })) {
+  for await (const { id, metadata } of client.contexts({ owner: { user: userOf(c) }, prefix: PREFIX, status: 'active' })) {
     chats.push({ id: id.slice(PREFIX.length), title: metadata?.title });
     if (chats.length === 50) break;
   }
@@ -55,7 +55,7 @@ app.delete('/api/chat/:id', async c => {
   return c.body(null, 204);
 });
 app.delete('/api/account', async c => {
-  const receipt = await eraser.purgeContexts({ owner: { user: userOf(c) } });
+  const receipt = await eraser.purgeContexts({ owner: { user: userOf(c) }, prefix: PREFIX });
   return c.json({ erased: receipt.count });
 });
 

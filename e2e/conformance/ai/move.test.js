@@ -146,6 +146,15 @@ test('a chat that cannot be copied can be repaired or deleted', async () => {
   await assert.rejects(open(deleted), missing);
 });
 
+test('a deletion also erases a chat that is in the trash', async () => {
+  const id = await oldChat(['a']);
+  await moveChat(pool, id);
+  const chat = await open(id);
+  await chat.delete();
+  await deleteChat(pool, id, 7);
+  await assert.rejects(chat.info(), missing);
+});
+
 test('a deletion during a copy leaves nothing', async () => {
   const id = await oldChat(['a']);
   const copy = await heldCopy(id);
