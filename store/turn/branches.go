@@ -39,14 +39,10 @@ func (d *differ) isOtherBranch(s *interval) bool {
 	if len(s.sent) == 0 || len(dialogue) == 0 || d.closing > 0 {
 		return false
 	}
-	sent, live := s.sent[len(s.sent)-1], s.stored[dialogue[len(dialogue)-1]]
-	// With whole exchanges, the back end may have deleted the sent ones, and the user the stored ones.
-	sharesReply := sent.asks() && live.asks() && s.newer.stored.reply
-	sharesQuestion := sent.reply && live.reply && len(s.sent) == 1 && len(dialogue) == 1
-	if !sharesReply && !sharesQuestion {
-		return false
-	}
-	return d.hiddenBetween(s.older.stored.at, live.at)[sent.hash] && d.log.IsFromTurn(live.at)
+	live := s.stored[dialogue[len(dialogue)-1]]
+	hidden := d.hiddenBetween(s.older.stored.at, live.at)
+	// A deletion by the back end leaves no second copy of the message that follows.
+	return hidden[s.sent[len(s.sent)-1].hash] && hidden[s.newer.sent.hash] && d.log.IsFromTurn(live.at)
 }
 
 // isNewStep reports whether the sent message after a point is a tool step, and none was purged there.
