@@ -438,6 +438,7 @@ func (d *differ) hideOmitted(s interval) {
 	for s.continuesAnswer() && kept > 0 && !s.stored[kept-1].asks() {
 		kept--
 	}
+	lastReply := s.lastReplyIn(dialogue)
 	var omitted []entry
 	inHiddenExchange := false
 	for i, e := range s.stored {
@@ -457,7 +458,8 @@ func (d *differ) hideOmitted(s interval) {
 			d.incomplete = d.incomplete || isDialogue && !isNote
 			d.omitsNotes = d.omitsNotes || isDialogue && isNote
 			inHiddenExchange = inHiddenExchange && !isAnswered
-		case e.asks() && !s.lacksReplyTo(i) && d.hasOnlyFiles(e.at):
+		case e.asks() && i > lastReply && d.hasOnlyFiles(e.at):
+			// The client has resent the reply to that question.
 			d.lacksFiles = true
 		default:
 			omitted = append(omitted, e)
@@ -491,7 +493,12 @@ func (s interval) isReplyToQuestion(i int) bool {
 	return s.stored[i].reply && !input.reply && !input.IsBlank() && input.at+1 == s.stored[i].at
 }
 
-// lacksReplyTo reports whether the client has also omitted the reply to the question s.stored[i].
-func (s interval) lacksReplyTo(i int) bool {
-	return slices.ContainsFunc(s.dialogue(), func(k int) bool { return k > i && s.stored[k].reply })
+// lastReplyIn returns the last of these indexes in s.stored that has a reply, or -1.
+func (s interval) lastReplyIn(indexes []int) int {
+	for _, i := range slices.Backward(indexes) {
+		if s.stored[i].reply {
+			return i
+		}
+	}
+	return -1
 }

@@ -90,16 +90,34 @@ func (l *storedLog) recordThatHides(seq uint64) (later uint64, ok bool) {
 		if !l.print(later).hides {
 			continue
 		}
-		json, ok := l.history.Lookup(later)
+		hidden, ok := l.hiddenByRecord(later)
 		if !ok {
 			return 0, false
 		}
-		r := record.Of(json)
-		if r != nil && r.Seq == later && r.Hidden.Has(seq) {
+		if hidden.Has(seq) {
 			break
 		}
 	}
 	return later, true
+}
+
+// hiddenByRecord returns Record.Hidden of a message. It reads each only once, however many seqs are sought.
+func (l *storedLog) hiddenByRecord(seq uint64) (hidden record.Seqs, ok bool) {
+	if hidden, ok = l.recordedHidden[seq]; ok {
+		return hidden, true
+	}
+	json, ok := l.history.Lookup(seq)
+	if !ok {
+		return nil, false
+	}
+	if r := record.Of(json); r != nil && r.Seq == seq {
+		hidden = r.Hidden
+	}
+	if l.recordedHidden == nil {
+		l.recordedHidden = map[uint64]record.Seqs{}
+	}
+	l.recordedHidden[seq] = hidden
+	return hidden, true
 }
 
 // lastHiding returns the end of the turn that has hidden the newest question or reply between two places.

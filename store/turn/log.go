@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // storedLog implements Log for op.View. Once a read has failed, the history seems to end.
@@ -21,6 +22,8 @@ type storedLog struct {
 	known  storedPrints           // those of the turn
 	opened map[uint64][2]Print    // the results of openPrint
 	gone   map[[2]uint64][]uint64 // see wasHidden
+
+	recordedHidden map[uint64]record.Seqs // the results of hiddenByRecord
 
 	// purged are the purged seqs that purgedSeqs has found so far. unread are the other seqs
 	// outside the live view that it has yet to read. Both are set once listed is.
