@@ -61,3 +61,23 @@ func TestFullTellsDeletionsFromASlidingTail(t *testing.T) {
 			steps: []string{"Ahello Q1 > A1", "Ahello Q1 A1 Q2 > A2", "Ahello Q1 A1 Q2 A2 Q3 > A3", "Ahello Q1 A1 Q3 A3 Q4 > A4"}},
 	})
 }
+
+// An earlier release has hidden no gap, and a purge can erase the sign that one grows.
+func TestFullKeepsALongGap(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for gap, isHidden := range map[int]bool{8: true, 9: false} {
+			s := &wordChat{rig: g, path: protocols[0], id: fmt.Sprint("c", gap), mode: "auto"}
+			for turn := range gap + 2 {
+				s.play(fmt.Sprintf("Q%d > A%d", turn, turn))
+			}
+			want := s.live() + " Qnew Anew"
+			sent := fmt.Sprintf("Q0 A0 Q%d A%d Qnew", gap+1, gap+1)
+			if isHidden {
+				want = sent + " Anew"
+			}
+			s.mode = "full"
+			assert.Equal(t, sent, s.play(sent+" > Anew"))
+			assert.Equal(t, want, s.live())
+		}
+	})
+}

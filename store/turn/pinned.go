@@ -16,11 +16,18 @@ import "slices"
 // tokens, or in blocks, does not move in each turn. A user who deletes adjacent exchanges waits as long for each.
 const maxTurnsPerOmission = 2
 
+// maxDeletedQuestions is the most that a user deletes in one place between two turns. A longer gap has grown
+// unnoticed, as under an earlier release, or its client drops a large part of the history at once.
+const maxDeletedQuestions = 8
+
 // followsPinnedHead reports whether the omitted messages after a resent one, oldest first, are such a gap.
 func (d *differ) followsPinnedHead(head entry, omitted []entry) bool {
 	questions := countQuestions(omitted, 0)
 	if questions == 0 {
 		return false
+	}
+	if questions > maxDeletedQuestions {
+		return true
 	}
 	// Otherwise the head ends with a question whose reply is gone, and that may have been the first.
 	adjoinsReply := head.reply || !omitted[0].asks()
