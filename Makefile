@@ -112,10 +112,10 @@ NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/
 $(REPORTER): deploy/tools/gotestsum/go.mod
 	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
 
-# Tests of servers often wait, so four packages run at a time. One set of tags compiles each package once.
+# Tests of servers often wait, so six packages run at a time. One set of tags compiles each package once.
 # ./cmd/fastpaca does not compile with fewshards, so its tests wait for test-full.
 test: $(REPORTER) ## the short tests; needs only Go, and reruns only what a change affects
-	@$(STATIC) $(call go-test,$@) -short -p 4 -tags fewshards ./httpd $(FEW_SHARDS) \
+	@$(STATIC) $(call go-test,$@) -short -p 6 -tags fewshards ./httpd $(FEW_SHARDS) ./window ./wal \
 	  $(call except,$(E2E_PKGS) $(TOOL_PKGS) ./cmd/fastpaca)
 
 # The linters take a seventh less time if they collect less often.
