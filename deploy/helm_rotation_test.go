@@ -46,28 +46,19 @@ func TestChartMountsTheArchiveLogin(t *testing.T) {
 		"AWS_SECRET_ACCESS_KEY_FILE", "/archive-login/AWS_SECRET_ACCESS_KEY")
 }
 
-// A rollback writes the objects of an earlier revision, so the secret must be in none.
-func TestChartKeepsTheSecretOutOfRevisions(t *testing.T) {
+// helm install --no-hooks skips a hook, and so do tools that apply what Helm renders. No pod starts
+// without the secret, so it is an ordinary object of every revision.
+func TestChartNeedsNoHooks(t *testing.T) {
 	const secrets = "/api/v1/namespaces/chats/secrets"
-	secretFor := func(stored map[string]string) object {
+	f := func(stored map[string]string) {
 		t.Helper()
 		stored[secrets] = `{"kind": "SecretList", "apiVersion": "v1", "items": []}`
-		out, err := helm(t, fakeAPI(t, stored).URL, "", "template", "fastpaca", chart, "--dry-run=server")
+		out, err := helm(t, fakeAPI(t, stored).URL, "", "template", "fastpaca", chart, "--dry-run=server", "--no-hooks")
 		require.NoError(t, err, out)
-		return objects(t, out)["Secret/fastpaca"]
+		require.NotNil(t, objects(t, out)["Secret/fastpaca"])
 	}
-	live := func(annotations string) map[string]string {
-		return map[string]string{secrets + "/fastpaca": `{"kind": "Secret", "apiVersion": "v1",
-			"metadata": {"name": "fastpaca", "annotations": {` + annotations + `}}, "data": {"api-key": "b2xk"}}`}
-	}
-	hookOf := func(secret object) any {
-		t.Helper()
-		require.NotNil(t, secret)
-		return at(secret, "metadata", "annotations", "helm.sh/hook")
-	}
-
-	require.Equal(t, "pre-install,pre-upgrade", hookOf(secretFor(map[string]string{})), "an installation")
-	require.Nil(t, secretFor(live(`"helm.sh/hook": "pre-install,pre-upgrade"`)), "its upgrade would run the hook again")
-	require.Nil(t, hookOf(secretFor(live(`"meta.helm.sh/release-name": "fastpaca"`))), "a release of an earlier chart")
-	require.Nil(t, hookOf(objects(t, render(t, ""))["Secret/fastpaca"]), "helm template and Argo CD")
+	f(map[string]string{})
+	// kubectl has applied this one. A tool that prunes would delete it if the chart left it out.
+	f(map[string]string{secrets + "/fastpaca": `{"kind": "Secret", "apiVersion": "v1",
+		"metadata": {"name": "fastpaca"}, "data": {"api-key": "b2xk"}}`})
 }

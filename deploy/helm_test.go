@@ -343,7 +343,7 @@ func TestChartSettings(t *testing.T) {
 func TestChartOverUpgrades(t *testing.T) {
 	answers := map[string]string{
 		"/api/v1/namespaces/chats/secrets/fastpaca": `{"kind": "Secret", "apiVersion": "v1",
-			"metadata": {"name": "fastpaca", "annotations": {"meta.helm.sh/release-name": "fastpaca"}}, "data": {"cluster-secret": "b2xk"}}`,
+			"metadata": {"name": "fastpaca"}, "data": {"cluster-secret": "b2xk"}}`,
 		"/apis/apps/v1/namespaces/chats/statefulsets/fastpaca": `{"kind": "StatefulSet", "apiVersion": "apps/v1",
 			"metadata": {"name": "fastpaca"}, "spec": {"replicas": 5}}`,
 	}

@@ -17,7 +17,7 @@ image:
 # cluster-secret-previous and retired-secrets (docs/rotation.md).
 # By default the chart makes one at the first installation. It stays over upgrades and removals.
 # Argo CD and `helm template | kubectl apply` cannot see that it exists: name one of your own there.
-# So must `helm install --no-hooks`, since a hook makes it.
+# A secret of your own is also in no revision, so `helm rollback` cannot undo its rotation.
 secret:
   existing: ""
   # Pods do not start if the secret lacks api-key, because every client would then be an admin.
