@@ -8,20 +8,23 @@ import (
 )
 
 // How many model calls a node has in flight. A call lasts seconds or minutes, and holds some memory
-// and two connections: its client's, and one to the provider.
+// and its client's connection. It also holds one to the provider, unless HTTP/2 lets calls share that.
+//
+// Above leastCalls, the limit assumes costly calls. Below it, a guess would reject calls that the node
+// can serve, so only descriptors that are sure to be missing lower it.
 
 const (
 	// leastCalls is the limit of a node whose memory limit or connections would give it fewer.
 	leastCalls = 4096
-	// leastCallsMemory is the smallest node that can hold leastCalls. A smaller one would be killed.
-	leastCallsMemory = 512 << 20
 	// callMemory of the memory limit allows one call. That is several times what a call takes, because
 	// the limit is meant for messages.
 	callMemory = 1 << 20
-	// Calls leave 1/spareShare of the file descriptors to other clients, such as those that append.
+	// Calls beyond leastCalls leave 1/spareShare of the file descriptors to other clients.
 	spareShare = 8
-	// Connections leave 1/filesShare to the node itself: for its log, its snapshots and its peers.
-	filesShare = 16
+	// ownDescriptors are for the node itself: for its log, its snapshots and its peers.
+	ownDescriptors = 32
+	// spareDescriptors are never for calls: those, and a few for other clients, such as those that append.
+	spareDescriptors = ownDescriptors + 16
 )
 
 // manyCalls starts the message of callLimit.reached.
@@ -57,43 +60,49 @@ func (c *Config) callLimit() callLimit {
 		calls, bound = halfOfConnections, byConnections
 	}
 	calls = max(calls, leastCalls)
-	if c.Memory.Small() && c.Memory.Total < leastCallsMemory {
-		calls, bound = c.Memory.Scale(leastCalls), byMemory
-	}
 	if c.Descriptors != nil {
-		pairs := c.descriptorsWithout(spareShare) / 2
-		if pairs < calls {
-			calls, bound = pairs, byDescriptors
+		allowed := c.callsByDescriptors()
+		if allowed < calls {
+			calls, bound = allowed, byDescriptors
 		}
 	}
 	message := fmt.Sprintf("%s, at most 7/8 of %d; retry after a pause, add nodes, or raise the node's %s", manyCalls, calls, bound.setting)
 	return callLimit{calls: calls, bound: bound, reached: store.ErrOverloaded.New(message)}
 }
 
-// descriptorsWithout returns the file descriptors less 1/share of them.
-func (c *Config) descriptorsWithout(share int64) int64 {
+// callsByDescriptors returns the limit that the file descriptors allow.
+func (c *Config) callsByDescriptors() int64 {
 	all := c.Descriptors()
-	return all - all/share
+	calls := max((all-all/spareShare)/2, leastCalls)
+	if !c.countsDescriptors() {
+		return calls
+	}
+	pairs := max(all-spareDescriptors, 2) / 2
+	// One caller gets 7/8 of the limit, and so every pair. lacksDescriptors stops further callers.
+	return min(calls, (pairs*8+6)/7)
 }
+
+// countsDescriptors reports whether the node knows how many descriptors its calls take.
+func (c *Config) countsDescriptors() bool { return c.Descriptors != nil && c.ConnectionPerCall }
 
 // lacksDescriptors reports whether the calls in flight are too many, although callLimit allows them:
 // other clients may hold the descriptors, or the store has more files than at its start.
 func (s *Server) lacksDescriptors() bool {
-	if s.cfg.Descriptors == nil {
+	if !s.cfg.countsDescriptors() {
 		return false
 	}
 	used := s.metrics.connections.Load() + s.replies.running.Stats().Used
-	return used > s.cfg.descriptorsWithout(spareShare)
+	return used > s.cfg.Descriptors()-spareDescriptors
 }
 
 // callsNeedDescriptors reports whether new connections have to wait. A burst of them must not take the
 // descriptors with which admitted calls reach their provider and store their replies.
 func (s *Server) callsNeedDescriptors() bool {
 	calls := s.replies.running.Stats().Used
-	if s.cfg.Descriptors == nil || calls == 0 {
+	if !s.cfg.countsDescriptors() || calls == 0 {
 		return false
 	}
-	return s.metrics.connections.Load()+calls >= s.cfg.descriptorsWithout(filesShare)
+	return s.metrics.connections.Load()+calls >= s.cfg.Descriptors()-ownDescriptors
 }
 
 // writeMetrics writes the calls in flight and their limit.

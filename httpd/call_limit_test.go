@@ -26,7 +26,7 @@ func TestCallLimitFollowsTheNode(t *testing.T) {
 		bound              callBound
 	}{
 		{quota.Plan{}, DefaultMaxConns, plenty, 4096, byMemory},
-		{quota.Plan{Total: 256 * mib}, DefaultMaxConns, plenty, 1024, byMemory},
+		{quota.Plan{Total: 256 * mib}, DefaultMaxConns, plenty, 4096, byMemory},
 		{quota.Plan{Total: 512 * mib}, DefaultMaxConns, plenty, 4096, byMemory},
 		{quota.Plan{Total: 4 * gib}, DefaultMaxConns, plenty, 4096, byMemory},
 		{quota.Plan{Total: 8 * gib}, DefaultMaxConns, plenty, 4915, byMemory},
@@ -35,7 +35,8 @@ func TestCallLimitFollowsTheNode(t *testing.T) {
 		{quota.Plan{Total: 64 * gib}, 5000, plenty, 4096, byConnections},
 		{quota.Plan{Total: 64 * gib}, 100_000, plenty, 39_321, byMemory},
 		{quota.Plan{Total: 64 * gib}, 100_000, 65_536, 28_672, byDescriptors},
-		{quota.Plan{Total: 1 * gib}, DefaultMaxConns, 4096, 1792, byDescriptors},
+		{quota.Plan{Total: 1 * gib}, DefaultMaxConns, 4096, 4096, byMemory}, // calls may share a connection
+		{quota.Plan{Total: 64 * gib}, DefaultMaxConns, 4096, 4096, byDescriptors},
 	} {
 		cfg := Config{Memory: c.memory, MaxConns: c.conns, Descriptors: func() int64 { return int64(c.descriptors) }}
 		got := cfg.callLimit()
@@ -43,6 +44,15 @@ func TestCallLimitFollowsTheNode(t *testing.T) {
 		assert.Equal(t, c.bound, got.bound, "%+v", c)
 		assert.ErrorContains(t, got.reached, fmt.Sprintf("7/8 of %d;", c.want))
 		assert.ErrorContains(t, got.reached, c.bound.setting)
+	}
+}
+
+// A caller that has the descriptors for its calls must not be rejected for lack of them.
+func TestCallerGetsEveryPairOfDescriptors(t *testing.T) {
+	for descriptors := int64(64); descriptors < 20_000; descriptors++ {
+		cfg := Config{ConnectionPerCall: true, Descriptors: func() int64 { return descriptors }}
+		want := min((descriptors-spareDescriptors)/2, leastCalls*7/8)
+		require.Equal(t, want, cfg.callLimit().calls*7/8, "%d descriptors", descriptors)
 	}
 }
 
@@ -54,11 +64,17 @@ type callingRig struct {
 	calls       sync.WaitGroup
 }
 
-func newCallingRig(t *testing.T, descriptors int64) *callingRig {
+func newCallingRig(t *testing.T, descriptors int64, options ...func(*Config)) *callingRig {
 	model, withGateway := newThinker(t)
 	g := &callingRig{model: model}
 	g.descriptors.Store(descriptors)
-	g.rig = newRig(t, withGateway, func(c *Config) { c.Descriptors = g.descriptors.Load })
+	g.rig = newRig(t, withGateway, func(c *Config) {
+		c.Descriptors = g.descriptors.Load
+		c.ConnectionPerCall = true
+		for _, apply := range options {
+			apply(c)
+		}
+	})
 	return g
 }
 
@@ -92,7 +108,7 @@ func (g *callingRig) callKeepingAlive(t *testing.T) *answer {
 }
 
 func TestCallBeyondTheLimitNamesIt(t *testing.T) {
-	g := newCallingRig(t, 37) // 16 calls
+	g := newCallingRig(t, spareDescriptors+2*14)
 	defer g.finishCalls()
 	g.startCalls(t, 14)
 	a := g.callKeepingAlive(t)
@@ -110,7 +126,7 @@ func TestCallNeedsDescriptorsThatAreLeft(t *testing.T) {
 	g := newCallingRig(t, 1000)
 	defer g.finishCalls()
 	g.startCalls(t, 3)
-	g.descriptors.Store(7) // the store has opened the others
+	g.descriptors.Store(spareDescriptors + 7) // the store has opened the others
 	a := g.callKeepingAlive(t)
 	require.Equal(t, 503, a.status)
 	require.Contains(t, a.body, "too few file descriptors")
@@ -118,6 +134,13 @@ func TestCallNeedsDescriptorsThatAreLeft(t *testing.T) {
 	require.EqualValues(t, 3, g.model.calls.Load())
 
 	g.descriptors.Store(1000)
+	require.Equal(t, 200, g.callKeepingAlive(t).status)
+}
+
+func TestCallsThatMayShareAConnectionNeedNoPairs(t *testing.T) {
+	g := newCallingRig(t, 8, func(c *Config) { c.ConnectionPerCall = false })
+	defer g.finishCalls()
+	g.startCalls(t, 5)
 	require.Equal(t, 200, g.callKeepingAlive(t).status)
 }
 
@@ -138,8 +161,8 @@ func TestConnectionsWaitOnlyForCalls(t *testing.T) {
 	}
 	require.Equal(t, io.EOF, accept(0), "without calls, only the kernel decides")
 	g.startCalls(t, 3)
-	require.Equal(t, io.EOF, accept(7))
-	require.Equal(t, syscall.EMFILE, accept(6))
+	require.Equal(t, io.EOF, accept(ownDescriptors+7))
+	require.Equal(t, syscall.EMFILE, accept(ownDescriptors+6))
 	close(l.closed)
 	require.Equal(t, io.EOF, accept(6), "a shutdown does not wait")
 }

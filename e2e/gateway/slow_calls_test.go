@@ -108,10 +108,11 @@ func sendPastBursts(t *testing.T, url, body string) (status int, text string) {
 }
 
 // sendOnce sends a request over a new connection, which it keeps open unless the CPU was short.
+// It closes that of a GET, which would take a descriptor from the last call.
 func sendOnce(t *testing.T, method, url, body string) (status int, text string) {
 	request, _ := http.NewRequest(method, url, strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
-	transport := &http.Transport{}
+	transport := &http.Transport{DisableKeepAlives: method == http.MethodGet}
 	t.Cleanup(transport.CloseIdleConnections)
 	response, err := transport.RoundTrip(request)
 	if !assert.NoError(t, err) {

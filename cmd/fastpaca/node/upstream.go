@@ -58,6 +58,12 @@ func (u *upstreams) check() error {
 	return nil
 }
 
+// mayUseHTTP2 reports whether calls may share a connection to a provider, which takes TLS.
+func (u *upstreams) mayUseHTTP2() bool {
+	hasTLS := func(c upstream.Config) bool { return c.BaseURL != nil && c.BaseURL.Scheme == "https" }
+	return hasTLS(u.openAIConfig) || hasTLS(u.anthropicConfig)
+}
+
 // open creates the clients. It makes no connection.
 func (u *upstreams) open() {
 	u.openAI = upstream.New(upstream.OpenAI, u.openAIConfig)
