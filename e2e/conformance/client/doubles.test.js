@@ -26,6 +26,13 @@ for (const [kind, transport] of Object.entries({ plain: undefined, deep: deepMoc
   });
 }
 
+test('a history writes to a spy that returns nothing', async t => {
+  const chat = { append: t.mock.fn(async () => {}) };
+  const client = { context: async () => chat, conversation: () => chat };
+  await new FastpacaChatMessageHistory({ client, sessionId: 's' }).addMessage(new AIMessage('Hello'));
+  assert.equal(chat.append.mock.callCount(), 1);
+});
+
 test('a write creates its chat through the public methods', async t => {
   const chat = createClient(config).conversation('spied');
   const spies = ['getOrCreate', 'create'].map(name => t.mock.method(chat, name));

@@ -113,6 +113,16 @@ test('an update of the state', async t => {
   await assertMissing(contextOf(saver, thread));
 });
 
+test('a program puts its last state into a thread that it has purged', async () => {
+  const graph = chatGraph(saver);
+  const thread = newThread();
+  await ask('Hi', thread);
+  const { config, values } = await graph.getState(thread);
+  await contextOf(saver, thread).purge();
+  await graph.updateState(config, values, 'model');
+  assert.deepEqual(await ask('next', thread), ['Hi', '1 messages', 'next', '3 messages']);
+});
+
 test('a program copies checkpoints into a deleted thread', async () => {
   const graph = chatGraph(saver);
   for (const [deleter, isReversed] of [[saver, false], [saver, true], [other, false], [other, true]]) {
@@ -172,7 +182,7 @@ test('saveChat does not continue what loadChat has read before a purge', async t
   const id = crypto.randomUUID();
   const context = client.conversation(id);
   await saveChat({ id, messages: [say('user', 'SECRET'), say('assistant', 'Noted.')] }, { baseUrl });
-  const loaded = structuredClone(await loadChat(id, { baseUrl }));
+  const loaded = await loadChat(id, { baseUrl });
   const turn = [say('user', 'Wait.'), say('assistant', 'Yes.')];
   await context.purge();
   await assert.rejects(saveChat({ id, messages: [...loaded, ...turn] }, { baseUrl }), { code: 'context_not_found', message: /replace: true/ });
@@ -184,10 +194,41 @@ test('saveChat does not continue what loadChat has read before a purge', async t
     await context.purge();
   }
 
-  // A page that is still open may continue a chat that has expired.
+  // A program that keeps its messages may continue a chat that has expired.
   const later = Date.now() + 3_600_000;
   t.mock.method(Date, 'now', () => later);
   await saveChat({ id, messages: [...loaded, ...turn] }, { baseUrl });
+});
+
+const newTurn = () => [say('user', 'Hi'), say('assistant', 'Hello.')];
+const viaBrowser = messages => JSON.parse(JSON.stringify(messages));
+const LATER_SAVES = {
+  'a page continues its chat': loaded => [...viaBrowser(loaded), ...newTurn()],
+  'a later turn': loaded => [...loaded, ...newTurn(), ...newTurn()],
+  'a copy with a note': loaded => [...loaded, say('assistant', 'Some messages were erased.')],
+  'a copy with a question': loaded => [...loaded, say('user', 'Hi')],
+};
+
+for (const [name, listOf] of Object.entries(LATER_SAVES)) {
+  test(`saveChat stores a missing chat again: ${name}`, async () => {
+    const id = crypto.randomUUID();
+    await saveChat({ id, messages: newTurn() }, { baseUrl });
+    const messages = listOf(await loadChat(id, { baseUrl }));
+    await client.conversation(id).purge();
+    await saveChat({ id, messages }, { baseUrl });
+    assert.deepEqual(await loadChat(id, { baseUrl }), messages);
+  });
+}
+
+test('saveChat continues a chat of another store', async () => {
+  const id = crypto.randomUUID();
+  const [question, reply] = newTurn();
+  const elsewhere = 'http://127.0.0.1:1';
+  const former = createClient({ baseUrl: elsewhere, fetch: (url, init) => fetch(url.replace(elsewhere, baseUrl).replace(id, `${id}-former`), init) });
+  await saveChat({ id, messages: newTurn() }, { client: former });
+  const messages = [...(await loadChat(id, { client: former })), question, reply];
+  await saveChat({ id, messages }, { client });
+  assert.equal((await loadChat(id, { client })).length, 4);
 });
 
 test("the Claude Agent SDK's store gets only new entries", async () => {

@@ -89,6 +89,7 @@ const SHAPES = [
   ['stays', { model_provider: 'google-genai' }, signed],
   ['stays', { model_provider: 'google-vertexai', output_version: 'v1' }, { type: 'reasoning', reasoning: 'Hm.', signature: 'SIGNED' }],
   ['stays', { model_provider: 'anthropic', model: 'deepseek-v4' }, signed],
+  ['stays', { model_provider: 'anthropic' }, signed, { model: 'deepseek-v4' }],
   ['stays', { model_name: 'google/gemini-3-pro' }, undefined, { reasoning_details: [{ data: 'SIGNED' }] }],
   ['stays', { model_provider: 'openai' }, { type: 'reasoning', reasoning: 'SIGNED' }],
 ];
@@ -118,6 +119,25 @@ test('Claude 4 keeps the thinking of a running tool loop', async () => {
     assert.match(window, /17 of c1/);
     assert.equal(window.includes('SIGNED'), stays, model);
   }
+});
+
+test('a model without a name keeps the thinking of a running tool loop, and no other', async () => {
+  const [{ tool_calls }, result] = toolStep('c1');
+  const call = new AIMessage({ id: 'a', content: [signed], tool_calls, response_metadata: { model_provider: 'bedrock-converse' } });
+  assert.match(await windowAfterEdit([call, result]), /SIGNED/);
+  assert.doesNotMatch(await windowAfterEdit([call, result, new AIMessage({ id: 'b', content: 'Reply.' })]), /SIGNED/);
+});
+
+test('the saver, with a stream of Claude 4', async () => {
+  const claude = new Claude(2);
+  const reply = claude.reply.bind(claude);
+  const requests = [];
+  // Claude 4 checks no signature.
+  claude.reply = request => (requests.push(request), reply([]));
+  await talk(claude, agentOf(claude, { model: { model: 'claude-haiku-4-5', streaming: true } }).ask, 20);
+  const loops = requests.filter(request => request.at(-1).text.startsWith('usertoolu_'));
+  assert.ok(loops.some(request => !request[0].text.startsWith('userQ0')), 'the chat had no cut');
+  assert.deepEqual(loops.filter(request => request.at(-2).signatures.length === 0), []);
 });
 
 test('thinking takes no request', async () => {

@@ -9,6 +9,7 @@ from unittest import mock
 
 from agents import Agent, RunConfig, Runner, function_tool
 from agents.models.chatcmpl_converter import Converter
+from agents.run import ModelInputData
 from claude import Signatures
 from conversations import Scripted
 from openai.types.chat import ChatCompletionMessage
@@ -149,6 +150,19 @@ class Thinking(unittest.IsolatedAsyncioTestCase):
         for input in model.inputs:
             types = [item.get("type") for item in input]
             self.assertGreaterEqual(types.count("reasoning"), types.count("function_call"))
+
+    async def test_an_alias_keeps_only_the_thinking_of_a_running_tool_loop(self):
+        session = FastpacaSession(self.id, self.client, budget_tokens=100)
+        data = {"model": "default", "thinking_blocks": [{"signature": "s"}]}
+        thinking = {"type": "reasoning", "provider_data": data}
+        call = {"type": "function_call", "call_id": "c", "name": "read", "arguments": "{}"}
+        result = {"type": "function_call_output", "call_id": "c", "output": "17"}
+        reply = {"role": "assistant", "content": "R"}
+        earlier = [{"role": "user", "content": "word " * 500}, reply]
+        loop = [{"role": "user", "content": "Q"}, thinking, call, result]
+        for turn, stays in ((loop, True), ([*loop, reply], False)):
+            given = mock.Mock(model_data=ModelInputData([*earlier, *turn], None))
+            self.assertEqual(thinking in session.input_filter(given).input, stays)
 
     async def test_a_local_cut_removes_all_thinking(self):
         session = FastpacaSession(self.id, self.client, budget_tokens=300)

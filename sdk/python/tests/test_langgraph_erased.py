@@ -147,6 +147,14 @@ class Erased(unittest.TestCase):
             self.assertRaisesRegex(FastpacaError, ERASED, graph.update_state, self.config, update)
         self.assert_missing()
 
+    def test_a_program_puts_its_last_state_into_a_thread_that_it_has_purged(self):
+        graph = chat_graph(self.saver)
+        self.ask("Hi")
+        snapshot = graph.get_state(self.config)
+        self.chat.purge()
+        graph.update_state(snapshot.config, snapshot.values, "model")
+        self.assertEqual(self.ask("next"), ["Hi", "Yes.", "next", "Yes."])
+
     def test_a_program_copies_checkpoints_into_a_deleted_thread(self):
         graph = chat_graph(self.saver)
         for order, deleter in itertools.product((list, reversed), (self.saver, self.other)):

@@ -110,6 +110,13 @@ class Owners(unittest.TestCase):
         chat_graph(self.saver(context)).invoke({"messages": ["Hi"]}, config)
         self.assertEqual(context.call_count, 1)
 
+    def test_a_config_may_have_a_value_that_is_neither_true_nor_false(self) -> None:
+        table = mock.MagicMock()
+        table.__bool__.side_effect = ValueError  # as a DataFrame does
+        config: Any = {"configurable": {"thread_id": str(uuid.uuid4()), "table": table}}
+        graph = chat_graph(self.saver(lambda *_: {"ttl_seconds": 3600}))
+        self.assertEqual(len(graph.invoke({"messages": ["Hi"]}, config)["messages"]), 2)
+
     def test_a_function_may_hand_the_settings_of_each_thread_over_once(self) -> None:
         pending: dict[str, Any] = {}
         for place in ("metadata", "owner"):

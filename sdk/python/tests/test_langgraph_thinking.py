@@ -20,7 +20,8 @@ from fastpaca._transport import Transport
 from fastpaca.langgraph import FastpacaSaver
 
 CLAUDE = {"model_provider": "anthropic", "model_name": "claude-opus-5-6"}
-BEDROCK = {"model_provider": "bedrock_converse", "model_name": "arn:aws:bedrock:profile/x1"}
+BEDROCK = {"model_provider": "bedrock_converse", "model_name": "us.anthropic.claude-opus-5-6"}
+PROFILE = {"model_provider": "bedrock_converse", "model_name": "arn:aws:bedrock:profile/x1"}
 SIGNATURE = "@"
 
 
@@ -172,7 +173,16 @@ class Thinking(unittest.TestCase):
 
     def test_claude_4_keeps_the_thinking_of_a_running_tool_loop(self):
         about = {**CLAUDE, "model_name": "claude-haiku-4-5-20251001"}
-        for prompt in self.talk(about=about, judge=None).prompts:
+        self.check_running_loops(self.talk(about=about, judge=None).prompts)
+
+    def test_a_model_without_a_name_keeps_only_the_thinking_of_a_running_tool_loop(self):
+        prompts = self.talk(shape=converse, about=PROFILE, judge=None).prompts
+        self.check_running_loops(prompts)
+        replies = [one for one in itertools.chain(*prompts) if one.text.startswith("R")]
+        self.assertFalse(all(map(signatures_of, replies)))
+
+    def check_running_loops(self, prompts):
+        for prompt in prompts:
             running = itertools.takewhile(lambda one: one.type != "human", reversed(prompt))
             self.assertTrue(all(signatures_of(one) for one in running if one.type == "ai"))
 

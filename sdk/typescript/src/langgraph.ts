@@ -220,14 +220,18 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     if (threadId === undefined) return undefined;
     beginTurn(this.client, this.contextId(threadId));
     beginRun(config, this.contextId(threadId));
-    return this.read(threadId, config, async (reader, thread) => {
+    const isOutsideRun = !runOf(config, this.contextId(threadId));
+    const tuple = await this.read(threadId, config, async (reader, thread) => {
       const stored = await reader.findAny(namespaceOf(config), getCheckpointId(config));
-      if (stored && !runOf(config, this.contextId(threadId))) {
+      if (stored && isOutsideRun) {
         thread.inspected = { checkpoint: stored.checkpoint, run: new Run(this.contextId(threadId)) };
         thread.tie(thread.inspected.run);
       }
       return this.load(reader, threadId, stored);
     });
+    // An update that has found no checkpoint holds nothing of a deleted thread, even if its config names one.
+    if (!tuple && isOutsideRun && getCheckpointId(config)) this.thread(threadId).inspected = undefined;
+    return tuple;
   }
 
   async *list(config: RunnableConfig, options: CheckpointListOptions = {}): AsyncGenerator<CheckpointTuple> {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from ._context import AsyncContext
 from ._json import encode
@@ -84,6 +84,8 @@ async def window_of(
 
     An error would block the conversation for good, because every run starts with this read.
     """
+    # A program's override of `window` may have only the arguments of an earlier release.
+    newer: dict[str, Any] = {"stale_thinking": True} if stale_thinking else {}
     while True:
         try:
             return await context.window(
@@ -93,7 +95,7 @@ async def window_of(
                 record=record,
                 shorten_results=shorten_results,
                 open_calls=open_calls,
-                stale_thinking=stale_thinking,
+                **newer,
             )
         except FastpacaError as error:
             needed = error.needed_tokens or 0

@@ -49,10 +49,12 @@ class HistoryWatch:
 def rejected_items(items: Sequence[Any], stale: Sequence[bool]) -> set[int]:
     """Returns the indexes of the items to remove. `stale` says of each whether thinking is so."""
     question = max((at for at, item in enumerate(items) if kind_of(item) == "user"), default=-1)
+    # The items of a finished run end with its reply.
+    is_running = bool(items) and fields_of(items[-1]).get("role") != "assistant"
     return {
         at
         for at, item in enumerate(items)
-        if stale[at] and _is_claudes_thinking(item, in_running_turn=at > question)
+        if stale[at] and _is_claudes_thinking(item, in_running_turn=is_running and at > question)
     }
 
 

@@ -22,12 +22,18 @@ def is_stale(window: Window, seq: int) -> bool:
     return any(first <= seq <= last for first, last in window.get("stale_thinking", ()))
 
 
+def is_unknown(author: str) -> bool:
+    """Reports whether the names of a provider and a model say nothing of the model's maker."""
+    return "claude" not in author.lower() and not _OTHER_MAKERS.search(author.lower())
+
+
 def must_remove(author: str, *, in_running_turn: bool) -> bool:
     """Reports whether stale thinking has to go. `author` has the names of its provider and model.
 
-    An unknown author counts as Claude, which an alias or a profile of Bedrock may hide.
+    An alias or a profile of Bedrock may hide any Claude, so an unknown author keeps only the
+    thinking that Claude 4 needs.
     """
     author = author.lower()
     if "claude" not in author:
-        return not _OTHER_MAKERS.search(author)
+        return not in_running_turn and not _OTHER_MAKERS.search(author)
     return not (in_running_turn and _UNBOUND.search(author))

@@ -37,11 +37,11 @@ export function staleInTurns(window: Named, messages: readonly { seq?: number; i
 }
 
 /**
- * Reports whether stale thinking has to go. `author` has the names of its provider and model. An unknown author
- * counts as Claude, which an alias or a profile of Bedrock may hide.
+ * Reports whether stale thinking has to go. `author` has the names of its provider and model. An alias or a profile
+ * of Bedrock may hide any Claude, so an unknown author keeps only the thinking that Claude 4 needs.
  */
 export function mustRemove(author: string, inRunningTurn: boolean): boolean {
-  if (!/claude/i.test(author)) return !OTHER_MAKERS.test(author);
+  if (!/claude/i.test(author)) return !inRunningTurn && !OTHER_MAKERS.test(author);
   return !(inRunningTurn && UNBOUND.test(author));
 }
 

@@ -34,7 +34,7 @@ export async function save(chat: Chat, sent: readonly UIMessage[], { config, rep
   if (messages.length === 0 && sent.length > 0 && !replace) return;
   for (let attempt = 0; ; attempt++) {
     const { shown: all, version } = await chat.load(1);
-    if (version === 0 && !replace) rejectErased(chat, messages);
+    if (version === 0 && !replace) rejectErased(chat, sent);
     const shown = all.filter(({ message }) => !keepSystem || message.role !== 'system');
     const start = replace ? 0 : await startOf(chat, messages, shown);
     const stored = shown.slice(start);

@@ -88,7 +88,8 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
       const appended: AppendBatchResponse[] = [];
       const before = reads.watch.seq;
       for (const batch of batches(stored)) appended.push(await append(this.client, sessionId, batch, settings));
-      const isTurn = appended.length === 1; // more is an import
+      // More than one request is an import. A program's spy may return nothing.
+      const isTurn = appended.length === 1 && Array.isArray(appended[0]?.results);
       if (isTurn && reads.watch.isLostAt(messages, appended[0].results, before)) await removeThinking(chat, messages, appended[0]);
     };
     await (endsInOutput({ messages }) ? asBegunWork(chat, write) : write());

@@ -8,7 +8,10 @@ const AUTHOR_FIELDS = ['model_provider', 'model_name', 'model', 'model_id'];
 /** Returns each message, or undefined for one that has had nothing but thinking. None is changed in place. */
 export function withoutStaleThinking(messages: readonly BaseMessage[], stale: readonly boolean[]): (BaseMessage | undefined)[] {
   const question = messages.map(({ type }) => type).lastIndexOf('human');
-  return messages.map((message, n) => (stale[n] && message.type === 'ai' ? withoutThinking(message as AIMessage, n > question) : message));
+  // A history is read before the next question, so its last turn may be over.
+  const last = messages.at(-1);
+  const isRunning = last?.type !== 'ai' || Boolean((last as AIMessage).tool_calls?.length);
+  return messages.map((message, n) => (stale[n] && message.type === 'ai' ? withoutThinking(message as AIMessage, isRunning && n > question) : message));
 }
 
 /** Returns messages whose history is gone, without Claude's thinking. */
@@ -22,7 +25,8 @@ function withoutThinking(reply: AIMessage, inRunningTurn: boolean): AIMessage | 
   const { thinking_blocks, reasoning_details, ...additional_kwargs } = reply.additional_kwargs;
   const blocks = Array.isArray(reply.content) ? reply.content : [];
   if (!blocks.some(isSigned) && !thinking_blocks && !reasoning_details) return reply;
-  const author = AUTHOR_FIELDS.map(field => Reflect.get(response_metadata, field)).join(' ');
+  // A streamed reply of ChatAnthropic names its model only in `additional_kwargs`.
+  const author = [...AUTHOR_FIELDS.map(field => Reflect.get(response_metadata, field)), additional_kwargs['model']].join(' ');
   if (!mustRemove(author, inRunningTurn)) return reply;
   const content = Array.isArray(reply.content) ? blocks.filter(block => !isSigned(block)) : reply.content;
   if (content.length === 0 && tool_calls.length === 0) return undefined; // Claude rejects an empty reply

@@ -12,9 +12,11 @@ import type { History } from './run.js';
 /** Returns the items to remove. `isStaleAt` says whether thinking is so at an index. */
 export function rejectedItems(items: readonly AgentInputItem[], isStaleAt: (n: number) => boolean): Set<AgentInputItem> {
   const question = items.map(kindOf).lastIndexOf('user');
+  // The runner reads its history before the next question, so the last turn may be over.
+  const isRunning = Object(items.at(-1)).role !== 'assistant';
   const isRejected = ({ type, providerData }: AgentInputItem, n: number): boolean => {
     const isSigned = type === 'reasoning' && hasSignature(providerData);
-    return isSigned && isStaleAt(n) && mustRemove(String(providerData?.model), n > question);
+    return isSigned && isStaleAt(n) && mustRemove(String(providerData?.model), isRunning && n > question);
   };
   return new Set(items.filter(isRejected));
 }

@@ -61,8 +61,15 @@ class FunctionResults:
 
 def _keys_of(config: RunnableConfig) -> set[str]:
     """Returns the keys that the application has given a value, and always "thread_id"."""
-    given = (str(key) for key, value in config.get("configurable", {}).items() if value)
+    given = (str(key) for key, value in config.get("configurable", {}).items() if _is_set(value))
     return {"thread_id", *(key for key in given if not key.startswith(("__", "checkpoint_")))}
+
+
+def _is_set(value: object) -> bool:
+    # Other types may reject a test for truth, as a DataFrame does.
+    if isinstance(value, (str, bytes, int, float, list, tuple, dict)):
+        return bool(value)
+    return value is not None
 
 
 class FunctionCaller(Caller):

@@ -129,6 +129,9 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         begin_run(config, self.context_id(thread_id))
         caller = self._caller(thread_id, config)
         with thread.locked(caller):
+            if checkpoint and caller.run is None:
+                # An update that finds no checkpoint holds nothing of a deleted thread.
+                thread.inspected = None
             try:
                 reader, was_stale = thread.reader(self.serde)
                 if was_stale and (namespace or checkpoint):

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from langchain_core.messages import AIMessage, BaseMessage
 
-from .._thinking import is_stale, must_remove
+from .._thinking import is_stale, is_unknown, must_remove
 from ..types import Window
 from ._messages import without_blocks
 
@@ -40,11 +40,17 @@ def _without_thinking(message: BaseMessage, in_running_turn: bool) -> list[BaseM
     if not any(map(_is_signed, blocks)) and not any(map(extra.get, _THINKING_FIELDS)):
         return [message]
     author = " ".join(str(message.response_metadata.get(name, "")) for name in _AUTHOR_FIELDS)
+    if is_unknown(author) and any(map(_is_claudes_own, blocks)):
+        author = "claude"  # the server's format for Claude omits such a block, too
     if not must_remove(author, in_running_turn=in_running_turn):
         return [message]
     reply = without_blocks(message, _is_signed)
     reply.additional_kwargs = {name: extra[name] for name in extra if name not in _THINKING_FIELDS}
     return [reply] if reply.content or reply.tool_calls or reply.invalid_tool_calls else []
+
+
+def _is_claudes_own(block: object) -> bool:
+    return isinstance(block, Mapping) and block.get("type") in ("thinking", "redacted_thinking")
 
 
 def _is_signed(block: object) -> bool:
