@@ -6,11 +6,14 @@ import (
 	"crypto/sha256"
 	"errors"
 	"iter"
+	"slices"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/store/edit"
 	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
@@ -33,6 +36,8 @@ type loggedMessage struct {
 	// question is the text of a message that is neither a reply nor a tool step.
 	question []byte
 	endsTurn bool // it has the record of a turn
+	// hasCopyMark says that a turn may have stored it again.
+	hasCopyMark bool
 }
 
 func parseLogged(stored []byte) loggedMessage {
@@ -43,6 +48,7 @@ func parseLogged(stored []byte) loggedMessage {
 	if !m.erased {
 		m.print, m.question = turn.FingerprintQuestion(stored)
 		m.endsTurn = len(stripped) < len(stored)
+		m.hasCopyMark = edit.MayBeCopy(stored)
 	}
 	return m
 }
@@ -168,6 +174,10 @@ func deletedMessage(ctx context.Context, chat core.Chat, c feature.Change) (id s
 		return "", moved.copies, nil
 	}
 	stored, err := chat.LastStep(ctx, c.MessageID)
+	if errors.Is(err, client.ErrMessageNotFound) {
+		originals, err = deletedByEarlierID(ctx, chat, c.MessageID)
+		return "", originals, err
+	}
 	if err != nil {
 		return "", nil, unlessMissing(err)
 	}
@@ -177,7 +187,11 @@ func deletedMessage(ctx context.Context, chat core.Chat, c feature.Change) (id s
 		versions = []loggedMessage{{seq: stored.Seq}}
 	}
 	originals, err = readGenerated(ctx, chat, c.MessageID, versions)
-	return id, originals, err
+	if err != nil || !edit.MayBeCopy(stored.JSON) {
+		return id, originals, err
+	}
+	others, err := copiesWithOtherID(ctx, chat, c.MessageID, versions)
+	return id, append(originals, others...), err
 }
 
 // purgeCopies returns the action that purges the copies of a message, or nil if there is none.
@@ -247,7 +261,11 @@ func purgedVersions(ctx context.Context, chat core.Chat, c feature.Change) ([]lo
 			return nil, err
 		}
 		originals, err := readGenerated(ctx, chat, c.MessageID, versions)
-		return append(originals, versions...), err
+		if err != nil {
+			return nil, err
+		}
+		others, err := copiesWithOtherID(ctx, chat, c.MessageID, versions)
+		return slices.Concat(originals, versions, others), err
 	}
 	moved, err := readMoved(ctx, chat, c.Seq)
 	if moved == nil {

@@ -67,11 +67,18 @@ func replacedVersions(ctx context.Context, chat core.Chat, purged []loggedMessag
 // withoutMoved returns the messages that have no live copy. The purge of any other would erase that copy,
 // which may only resemble the purged message.
 func withoutMoved(ctx context.Context, chat core.Chat, messages []loggedMessage) (rest []loggedMessage, _ error) {
+	// The search from a replaced message may read all others. One for each would use up the time of every
+	// attempt before it has erased anything.
+	mayHaveLiveCopy, err := originalsOfLive(ctx, chat, messages)
+	if err != nil {
+		return nil, err
+	}
 	hasLiveCopy := map[uint64]bool{}
 	for _, m := range messages {
-		if _, known := hasLiveCopy[m.seq]; !known {
-			moves, err := chat.Moves(ctx, m.seq)
-			if unlessMissing(err) != nil && !errors.Is(err, core.ErrOlderLeader) {
+		_, known := hasLiveCopy[m.seq]
+		if !known && mayHaveLiveCopy[m.seq] {
+			moves, err := readMoves(ctx, chat, m.seq)
+			if err != nil {
 				return nil, err
 			}
 			for _, seq := range moves.Seqs {
@@ -83,6 +90,44 @@ func withoutMoved(ctx context.Context, chat core.Chat, messages []loggedMessage)
 		}
 	}
 	return rest, nil
+}
+
+// originalsOfLive returns the seqs that the live messages with the text of one of these have had.
+func originalsOfLive(ctx context.Context, chat core.Chat, messages []loggedMessage) (map[uint64]bool, error) {
+	if len(messages) == 0 {
+		return nil, nil
+	}
+	texts := map[[2]uint64]bool{}
+	later := liveView // a copy follows its original
+	later.From = messages[0].seq
+	for _, m := range messages {
+		texts[m.print.TextKey()] = true
+		later.From = min(later.From, m.seq)
+	}
+	live, err := collect(chat.Messages(ctx, later), func(m loggedMessage) bool { return texts[m.print.TextKey()] })
+	if err != nil {
+		return nil, err
+	}
+	originals := map[uint64]bool{}
+	for _, m := range live {
+		moves, err := readMoves(ctx, chat, m.seq)
+		if err != nil {
+			return nil, err
+		}
+		for _, seq := range moves.Seqs {
+			originals[seq] = true
+		}
+	}
+	return originals, nil
+}
+
+// readMoves returns no seqs if the message is missing, or its leader is of a release that cannot tell.
+func readMoves(ctx context.Context, chat core.Chat, seq uint64) (core.Moves, error) {
+	moves, err := chat.Moves(ctx, seq)
+	if errors.Is(err, core.ErrOlderLeader) {
+		return core.Moves{}, nil
+	}
+	return moves, unlessMissing(err)
 }
 
 // versionsOf returns the test whether a message that has left the live view is a version of a purged

@@ -20,7 +20,7 @@ func TestAppendDuringAReplyStaysLive(t *testing.T) {
 		{"regeneration", nil, []string{"q1", "a1", "q2"}, append(slices.Clip(history), "note")},
 		{"edit", nil, []string{"q1", "a1", "edited"}, append(slices.Clip(history), "note")},
 		// The failed request has hidden a2, whose copy must not be stored behind the note.
-		{"return", []string{"q1", "a1", "q2", "", "q3"}, []string{"q1", "a1", "q2", "a2", "q3"}, []string{"q1", "a1", "q2", "note"}},
+		{"return", []string{"q1", "a1", "q2", "", "q3"}, []string{"q1", "a1", "q2", "a2", "q3"}, []string{"q1", "a1", "q2", "note", "q3", "new"}},
 	}
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for _, c := range cases {

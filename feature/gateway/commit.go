@@ -15,7 +15,6 @@ import (
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/planted"
-	"github.com/fastpaca/context-store/store/edit"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -57,6 +56,7 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	messages := slices.Concat(t.input, turn.Storable(reply, "assistant"))
 	var declined withdrawal
 	if declines(t.reported, reply) {
+		messages = t.dropCopies(messages)
 		declined = t.markDeclined(messages)
 	}
 	reportsBeside := t.mayReportFirst(messages)
@@ -94,6 +94,10 @@ func (t *pendingTurn) mayReportFirst(messages [][]byte) bool {
 	}
 	// The leader may ignore turn.GuardParameter, so only the commit notices a purge.
 	if t.Record == nil {
+		return false
+	}
+	// The report would count as another write, for which the turn drops its copies.
+	if len(t.Originals) > 0 {
 		return false
 	}
 	// A report that moves the window invalidates the signed thinking that is stored by then. Claude
@@ -138,6 +142,9 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 			return err
 		}
 	}
+	if err := t.keepResponses(ctx, messages); err != nil { // the copies would lose their responses
+		messages = t.dropCopies(messages)
+	}
 	// Mostly nothing has changed since the turn began, and the preconditions of the write prove
 	// that. A turn without a record may meet a leader that ignores turn.GuardParameter.
 	if t.Record != nil {
@@ -146,6 +153,8 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 			return err
 		}
 	}
+	// The other write may have deleted or purged an original. Nor would a purge find a copy after a new message.
+	messages = t.dropCopies(messages)
 	for {
 		now, err := t.checkUnchanged(ctx)
 		if err != nil {
@@ -170,23 +179,6 @@ func (t *pendingTurn) writeAfter(ctx context.Context, now turn.State, messages [
 	}
 	messages = t.withCopyMarks(messages, now.LastSeq)
 	return t.writeAll(ctx, t.chat().IfIncarnation(now.Incarnation), first, t.withRecord(messages, now.LastSeq))
-}
-
-// withCopyMarks returns the messages of a turn whose write follows the seq last. Those that it stores again
-// name their originals.
-func (t *pendingTurn) withCopyMarks(messages [][]byte, last uint64) [][]byte {
-	if len(t.Originals) == 0 {
-		return messages
-	}
-	messages = slices.Clone(messages)
-	instructions := len(t.input) - len(t.Originals)
-	for n, original := range t.Originals {
-		i := instructions + n
-		if original > 0 {
-			messages[i] = edit.MarkCopy(messages[i], last+1+uint64(i), original)
-		}
-	}
-	return messages
 }
 
 // withRecord returns the messages of a turn whose write follows the seq last. The last one, which
@@ -218,9 +210,8 @@ func (t *pendingTurn) checkUnchanged(ctx context.Context) (turn.State, error) {
 		return turn.State{}, errPurged
 	}
 	grown := now.LastSeq != t.LastSeq
-	// Without the lock, the new messages may be another turn. A rewrite would remove them, and a purge would
-	// not find the copies behind them.
-	mustNotGrow := !now.Held || t.Cut > 0 || len(t.Originals) > 0
+	// Without the lock, the new messages may be another turn. A rewrite would remove them.
+	mustNotGrow := !now.Held || t.Cut > 0
 	overtaken := grown && mustNotGrow
 	if now.Anchor != t.Anchor || overtaken {
 		t.Overlapped = true

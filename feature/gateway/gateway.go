@@ -18,6 +18,8 @@
 //	errors.go     errors as each SDK reads them   metrics.go   what the providers report
 //	outcome.go    how a call ended, for the log   extras.go    replies as text and tool calls
 //	declined.go   turns that a provider declines
+//	stored_again.go  the copies that a turn stores when a hidden message returns
+//	copied_responses.go  the responses among those copies
 //	text_meter.go measuring only the new text
 //	checked.go    checking only the new messages, with checked_cache.go and item_forms.go
 //	unpurged.go   compactions and counts of tokens

@@ -71,7 +71,9 @@ func (g *gateway) responses(w http.ResponseWriter, r *request) (err error) {
 	return g.relay(w, r, t, func() (protocol, jsonscan.Fields) {
 		p := asked
 		id, last := t.target()
-		p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
+		// Copies of earlier messages are no input of this response, and the commit may drop them.
+		p.inputs = len(t.input) - len(t.Originals)
+		p.id = newResponseID(id, last+uint64(p.inputs)).String()
 		t.responseID = p.id
 		return &p, r.responsesBody(t, &p)
 	})

@@ -56,6 +56,8 @@ type pendingTurn struct {
 	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
 	input    [][]byte // the messages to store before the reply
+	// firstCopy is the index in input of the message that Originals[0] describes.
+	firstCopy int
 	// storedQuestion is the last message of a request that has nothing new.
 	storedQuestion turn.Print
 	// fork is the id of the context that gets the turn, if that is a turn.Fork. source is the
@@ -284,6 +286,7 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 			t.input = append(t.input, slices.Concat(marked...))
 		}
 	}
+	t.firstCopy = len(t.input)
 	t.input = append(t.input, t.Unpurged(t.want.Input, t.First)...)
 	if len(t.input) == 0 && t.First > 0 && t.Cut == 0 {
 		t.storedQuestion = turn.Fingerprint(t.want.Input[t.First-1])

@@ -98,13 +98,8 @@ func (f *Finder) LiveCopy(seq uint64) (uint64, error) {
 		return seq, nil
 	}
 	copies, err := f.Copies(seq)
-	if err != nil {
+	if err != nil || !f.isLive(version(copies).newest()) {
 		return 0, err
-	}
-	// A declined turn has stored copies that never took the place of the live one.
-	copies = slices.DeleteFunc(copies, func(at uint64) bool { return !f.isLive(at) && f.originalOf(at) > 0 })
-	if len(copies) == 0 || !f.isLive(version(copies).newest()) {
-		return 0, nil
 	}
 	// Twins that count as one have no step between them. The live one may be another message.
 	for i := 1; i < len(copies); i++ {

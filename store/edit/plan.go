@@ -142,7 +142,7 @@ func (p *Plan) RewriteAt(place uint64, count int) (err error) {
 // this seq.
 func (p *Plan) Delete(id string, seq uint64) (err error) {
 	if id != "" {
-		seq, err = p.Find(id)
+		seq, err = p.findOrCopy(id)
 	} else {
 		seq, err = p.LiveCopy(seq)
 	}

@@ -38,7 +38,10 @@ func (f *Finder) PurgeMessage(id string, seq uint64) (p Purge, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.Seqs = f.withStoredAgain(p.Seqs)
+	p.Seqs, err = f.withReplacedOriginals(f.withStoredAgain(p.Seqs))
+	if err != nil {
+		return p, err
+	}
 	summary := planSummary(f.View)
 	p.Summary = summary.command()
 	return p, f.purgeCopies(summary, id, p.Seqs)

@@ -25,6 +25,9 @@ func MarkCopy(message []byte, seq, original uint64) []byte {
 	return fields.With("metadata", metadata.Encode()).Encode()
 }
 
+// MayBeCopy is true for every message that MarkCopy has marked. It is much faster than parsing.
+func MayBeCopy(stored []byte) bool { return bytes.Contains(stored, []byte(copyMark)) }
+
 // originalOf returns the message that a turn has stored again as seq, or 0. As in haveSameTime, one that is
 // lost or corrupt must not prevent a purge.
 func (f *Finder) originalOf(seq uint64) uint64 {
@@ -32,7 +35,7 @@ func (f *Finder) originalOf(seq uint64) uint64 {
 		return 0 // the gateway writes no runs, and a step may be large
 	}
 	stored, _ := f.Message(seq)
-	if !bytes.Contains(stored, []byte(copyMark)) { // much faster than parsing
+	if !MayBeCopy(stored) {
 		return 0
 	}
 	mark := jsonscan.ParseFields(stored).Object("metadata").Object(copyMark)
@@ -72,6 +75,46 @@ func (f *Finder) withStoredAgain(versions []ring.Range) []ring.Range {
 		}
 	}
 	return ring.Union(versions, all.ranges())
+}
+
+// withReplacedOriginals adds to the result of withStoredAgain the versions that its oldest original has replaced.
+// If that is an edit, only its id leads to them, and no copy has that id.
+func (f *Finder) withReplacedOriginals(versions []ring.Range) ([]ring.Range, error) {
+	for len(versions) > 0 {
+		oldest := versions[0].From
+		if !slices.ContainsFunc(seqsIn(versions), func(seq uint64) bool { return f.originalOf(seq) == oldest }) {
+			break
+		}
+		older, err := f.purgeSeq(oldest)
+		if err != nil {
+			return nil, err
+		}
+		versions = f.withStoredAgain(ring.Union(versions, older.Seqs))
+		if versions[0].From == oldest {
+			break
+		}
+	}
+	return versions, nil
+}
+
+// findOrCopy is Find, or else returns the live copy that a turn has stored of the message with this id, or 0.
+func (f *Finder) findOrCopy(id string) (uint64, error) {
+	seq, err := f.Find(id)
+	if seq > 0 || err != nil {
+		return seq, err
+	}
+	_, seq, err = f.EverHad(id)
+	if seq == 0 && err == nil {
+		seq, err = f.generated(id)
+	}
+	if seq == 0 || err != nil {
+		return 0, err
+	}
+	newest := seqsIn(f.withStoredAgain(version{seq}.ranges())).newest()
+	if !f.isLive(newest) {
+		return 0, nil
+	}
+	return newest, nil
 }
 
 // mayLeadToCopy reports whether seq may follow an original, and precede or be its copy. The turn has taken

@@ -51,6 +51,9 @@ func (t *planner) amend(match *Result) error {
 	}
 	if a.storedAgain != nil {
 		t.out.First = a.storedAgain.first
+		if t.out.Cut > 0 {
+			t.out.CutWithoutCopies = t.op.View.Ext.Edits.Up(t.out.Cut)
+		}
 		t.out.Originals = t.findOriginals(log, match, a.storedAgain)
 		if log.err != nil {
 			return log.err

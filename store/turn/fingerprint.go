@@ -198,3 +198,6 @@ func (f *fingerprinter) strings(value []byte, isPart bool) (sum uint64) {
 
 // textOf identifies the text of any message, also of a system message.
 func textOf(p Print) [2]uint64 { return [2]uint64{p.hash, p.arguments} }
+
+// TextKey is equal for a message and each copy that a turn stores of it.
+func (p Print) TextKey() [2]uint64 { return textOf(p) }

@@ -92,8 +92,16 @@ func (l *storedLog) wasOmitted(print Print) bool {
 	return slices.ContainsFunc(l.goneCopies(print), func(seq uint64) bool { return l.removalOf(seq) == omission })
 }
 
+// wasOmittedEdit is wasOmitted for a message that the back end had edited, if only to rate it.
+func (l *storedLog) wasOmittedEdit(print Print) bool {
+	return slices.ContainsFunc(l.goneCopies(print), func(seq uint64) bool { return l.removalOf(seq) == omission && l.isBackEnds(seq) })
+}
+
 // isShownAgain reports whether turns have hidden a text, and the back end has deleted no copy of it.
 func (l *storedLog) isShownAgain(print Print) bool {
+	if l.wasOmittedEdit(print) { // the version before that edit may have the same text, and would seem deleted
+		return true
+	}
 	mayBeDeleted := func(seq uint64) bool { return l.removalOf(seq) != omission && l.removalOf(seq) != rewrite }
 	return len(l.goneCopies(print)) > 0 && !slices.ContainsFunc(l.goneCopies(print), mayBeDeleted)
 }

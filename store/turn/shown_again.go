@@ -6,7 +6,7 @@ import (
 )
 
 // With FullHistory, a user may hide a message and show it again later. No command puts a message back in its
-// place, so the turn stores the history anew from there, like another branch:
+// place, so the turn stores the history again from there, like another branch:
 //
 //	stored                    sent                     the turn stores
 //	q1 a1 (q2 a2) q3 a3       q1 a1 q2 a2 q3 a3 q4     q2 a2 q3 a3 q4, in the place of q3 a3
@@ -19,7 +19,7 @@ import (
 // share one write. Past a limit the message stays hidden, as in the second case.
 const maxStoredAgain, maxStoredAgainBytes = MaxInput, 4 << 20
 
-// branch is a point from which a turn stores the request anew.
+// branch is a point from which a turn stores the request again.
 type branch struct {
 	first int    // the index of the first sent message after it
 	kept  uint64 // the last place before it
@@ -72,13 +72,18 @@ func (f *follower) canStoreAgain(found *changes, match *Result) bool {
 		if !shown.empty && !sent[textOf(shown)] && !dispensable[place] {
 			return false
 		}
+		// A copy would lack the id and the metadata of the back end's message or edit.
+		if f.isBackEnds(f.op.View.Ext.Edits.Shown(place)) {
+			return false
+		}
 	}
 	// A purge does not search for copies past a message that stays, such as a note.
 	isOutOfReach := func(print Print) bool {
 		gone := f.goneCopies(print)
 		return !print.IsBlank() && !live[textOf(print)] && len(gone) > 0 && slices.Max(gone) < f.Down(from.kept)
 	}
-	return !slices.ContainsFunc(f.turn.inputPrints()[from.first:match.First], isOutOfReach)
+	resent := f.turn.inputPrints()[from.first:match.First]
+	return !slices.ContainsFunc(resent, isOutOfReach) && !slices.ContainsFunc(resent, f.wasOmittedEdit)
 }
 
 // findOriginals returns Window.Originals. Among equal texts, the n-th sent one is the copy of the n-th stored one.
@@ -96,7 +101,7 @@ func (t *planner) findOriginals(log *storedLog, match *Result, from *branch) []u
 		text := textOf(log.Shown(place))
 		live[text] = append(live[text], original{place, t.op.View.Ext.Edits.Shown(place)})
 	}
-	originals := make([]uint64, len(prints)-from.first)
+	originals := make([]uint64, match.First-from.first)
 	for text, sent := range indexes {
 		// The newest hidden ones stand for those that the live view lacks.
 		stored := live[text]

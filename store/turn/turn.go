@@ -306,9 +306,10 @@ type Window struct {
 	// DeclinedCopies are the new messages that repeat declined ones, and the client's replies to those.
 	// They count from the end of the unpurged input, whose last message is 1. An earlier release sends none.
 	DeclinedCopies []int `json:",omitempty"`
-	// Originals has for each message from First on the seq of the one that it stores again, or 0; see
-	// shown_again.go. It is nil for any other turn.
-	Originals []uint64 `json:",omitempty"`
+	// Originals has for each resent message from First on the seq of the one that it stores again, or 0; see
+	// shown_again.go. It is nil for any other turn. CutWithoutCopies is Cut if only the new messages are stored.
+	Originals        []uint64 `json:",omitempty"`
+	CutWithoutCopies uint64   `json:",omitempty"`
 
 	Reads Reading `json:"-"`
 	// UsedTokens are those of the window, as its context calibrates them.

@@ -38,6 +38,11 @@ func (l *storedLog) writerOf(seq uint64) writer {
 	return found
 }
 
+// isBackEnds reports whether the back end has written the message with a seq. A turn's edit has no record either.
+func (l *storedLog) isBackEnds(seq uint64) bool {
+	return !l.print(seq).edited && l.writerOf(seq) == backEndWriter
+}
+
 // seqKey is the key of a fact about the message with a seq.
 func (l *storedLog) seqKey(seq uint64) uint64 { return Key([2]uint64{l.firstPrintKey(), seq}) }
 
