@@ -10,4 +10,7 @@
 //
 //	go test ./feature/gateway/chatsim -v -seed 42   # replay one chat, and print its requests
 //	go test ./feature/gateway/chatsim -v -update    # rewrite the table; with -short only its first seeds
+//
+// make searches runs 4,320 seeds. For those beyond the first 1,188, the table lists only failures without a
+// known cause, and -seeds 4320 -update rewrites those too.
 package chatsim

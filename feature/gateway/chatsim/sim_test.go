@@ -17,7 +17,7 @@ var (
 	shortSeeds   = 2 * round
 	countedSeeds = 12 * round
 
-	seeds   = flag.Int("seeds", 0, "run this many seeds; beyond those of the table, only a failure without a known cause fails")
+	seeds   = flag.Int("seeds", 0, "run this many seeds; beyond the counted ones, only failures without a known cause are judged")
 	oneSeed = flag.Int("seed", -1, "replay this seed, and print its requests")
 	update  = flag.Bool("update", false, "rewrite "+tablePath+" for the seeds that run")
 	traces  = flag.Bool("traces", false, "print the requests of every chat that fails, also if the table has it")
@@ -58,8 +58,8 @@ func TestChats(t *testing.T) {
 	}
 	known := readTable(t)
 	if *update {
-		updated := found.between(0, countedSeeds)
-		for r, later := range known.between(end, countedSeeds) {
+		updated := found.judged()
+		for r, later := range known.between(end, math.MaxInt) {
 			updated[r] = append(updated[r], later...)
 		}
 		writeTable(t, updated)
@@ -74,16 +74,21 @@ func TestChats(t *testing.T) {
 	report(t, chats, worse)
 }
 
-// compare returns the failures that are not known, and the known ones that were not found. Beyond the
-// seeds of the table, only an unexplained failure counts.
+// compare returns the failures that are not known, and the known ones that were not found.
 func compare(known, found table) (worse, fixed table) {
-	worse = found.between(0, countedSeeds).without(known)
-	for r, failed := range found.between(countedSeeds, math.MaxInt) {
+	return found.judged().without(known), known.without(found)
+}
+
+// judged returns the failures that the table must list: all of the counted seeds, and the unexplained ones of
+// later seeds.
+func (t table) judged() table {
+	part := t.between(0, countedSeeds)
+	for r, failed := range t.between(countedSeeds, math.MaxInt) {
 		if r.cause == unexplained {
-			worse[r] = append(worse[r], failed...)
+			part[r] = append(part[r], failed...)
 		}
 	}
-	return worse, known.without(found)
+	return part
 }
 
 func TestGateSeesEachSeed(t *testing.T) {
@@ -92,6 +97,20 @@ func TestGateSeesEachSeed(t *testing.T) {
 	worse, fixed := compare(table{listed: {1, 2}}, table{listed: {1, 3}, other: {1}})
 	require.Equal(t, table{listed: {3}, other: {1}}, worse)
 	require.Equal(t, table{listed: {2}}, fixed)
+
+	// Of later seeds, each unexplained failure counts.
+	later := countedSeeds
+	rare := row{unexplained, "mixed", auto, string(lost)}
+	worse, fixed = compare(table{rare: {later, later + 1}}, table{rare: {later, later + 2}, listed: {later}})
+	require.Equal(t, table{rare: {later + 2}}, worse)
+	require.Equal(t, table{rare: {later + 1}}, fixed)
+}
+
+// A counted seed needs a cause, and -update must not excuse it.
+func TestCountedFailuresAreExplained(t *testing.T) {
+	for r, failed := range readTable(t).between(0, countedSeeds) {
+		require.NotEqual(t, unexplained, r.cause, "%v: fix the seeds %v, or name their cause in causes_test.go", r, failed)
+	}
 }
 
 func without(seeds, others []int) []int {

@@ -90,7 +90,7 @@ func readTable(t *testing.T) table {
 
 func writeTable(t *testing.T, failures table) {
 	var text strings.Builder
-	fmt.Fprintf(&text, "# The chats that fail, among the first %d seeds. go test -update writes this file.\n", countedSeeds)
+	fmt.Fprintf(&text, "# The chats that fail, among the first %d seeds, and later ones without a cause. go test -update writes this file.\n", countedSeeds)
 	fmt.Fprintln(&text, "# Columns: cause, client, mode, check, count, seeds.")
 	columns := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	previous := ""
@@ -109,7 +109,7 @@ func writeTable(t *testing.T, failures table) {
 func explain(name string) string {
 	index := slices.IndexFunc(causes, func(c cause) bool { return c.name == name })
 	if index < 0 {
-		return "Fix these, or name their cause in causes_test.go."
+		return "Faults of later seeds that no cause describes. Replay one with -seed."
 	}
 	return causes[index].why
 }
