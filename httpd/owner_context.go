@@ -137,7 +137,7 @@ func serveTied(w *work, t tie, serve func() error) error {
 }
 
 // serveMissing serves a request whose context does not exist. It reaches no handler that could meet
-// a context of somebody who takes the id just now.
+// the context of another owner who takes the id just now.
 func (s *Server) serveMissing(ctx *fasthttp.RequestCtx, w *work) error {
 	status := fasthttp.StatusOK
 	switch w.route {

@@ -107,7 +107,7 @@ func (s *Server) createOwned(ctx *fasthttp.RequestCtx, w *work) (created bool, e
 }
 
 // createByPut serves a PUT as the creation of its context, since a PUT could change one that
-// somebody else creates just now. It leaves the request as it was.
+// another owner creates just now. It leaves the request as it was.
 func (s *Server) createByPut(ctx *fasthttp.RequestCtx, w *work) error {
 	if p := paramsOf(ctx); w.route == routeContext && p.has("created_at") {
 		return store.ErrInvalidQuery.New(`parameter "created_at" is for imports, which run without the header ` + feature.OwnerHeader)

@@ -23,7 +23,7 @@ func ownedTokenMetadata(owner *feature.Owner, contexts []string, metadata map[st
 		return metadata, nil
 	}
 	if len(contexts) > 0 {
-		return nil, errForbidden.New(`a token for "contexts" also reaches whoever gets these ids later, so it cannot be limited to one owner; ` +
+		return nil, errForbidden.New(`a token for "contexts" also reaches any later owner of these ids, so it cannot be limited to one owner; ` +
 			`leave out "contexts" for a token to all chats of the owner, or leave out the header ` + feature.OwnerHeader)
 	}
 	asked := []byte("{}")
