@@ -214,7 +214,7 @@ test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their lint
 	$(SUITE) $(filter-out %/e2e/browser,$(shell $(GO) list $(CLIENT_PKGS)))
 
 test-earlier: build $(REPORTER) ## the adapters and the gateway with earlier versions of the frameworks and SDKs
-	FASTPACA_TEST_EARLIER=1 $(SUITE) ./e2e/conformance ./e2e/gateway ./e2e/agents
+	FASTPACA_TEST_EARLIER=1 $(SUITE) ./e2e/conformance ./e2e/gateway ./e2e/agents ./e2e/gosdk
 
 test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of test-sdk
 	$(SUITE) ./e2e/gateway -run '^TestModel$$'

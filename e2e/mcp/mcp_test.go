@@ -11,11 +11,16 @@ import (
 )
 
 func TestOfficialClient(t *testing.T) {
-	dir, server := script.Install(t), script.NewCluster(t, 3)
-	cmd := exec.CommandContext(t.Context(), "node", "tools.js")
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), server.Env()...)
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "node tools.js:\n%s", out)
-	require.Equal(t, "all as expected\n", string(out))
+	dir := script.Install(t)
+	for _, client := range []string{"v1", "v2", "v2-2026-07-28"} {
+		t.Run(client, func(t *testing.T) {
+			server := script.NewCluster(t, 3)
+			cmd := exec.CommandContext(t.Context(), "node", "tools.js", client)
+			cmd.Dir = dir
+			cmd.Env = append(os.Environ(), server.Env()...)
+			out, err := cmd.CombinedOutput()
+			require.NoError(t, err, "node tools.js:\n%s", out)
+			require.Equal(t, "all as expected\n", string(out))
+		})
+	}
 }

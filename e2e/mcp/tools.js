@@ -1,8 +1,17 @@
 // A user's agent searches and reads that user's chats, through each node of a cluster.
 import assert from 'node:assert/strict';
+import * as sdk2 from '@modelcontextprotocol/client';
 import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
 import { server } from './server.js';
+
+const sdk1 = { Client, StreamableHTTPClientTransport };
+// The argument names the client. The protocol of 2026-07-28 has no initialize request.
+const { sdk, options, rejection = /unauthorized/i } = {
+  v1: { sdk: sdk1 },
+  v2: { sdk: sdk2 },
+  'v2-2026-07-28': { sdk: sdk2, options: { versionNegotiation: { mode: { pin: '2026-07-28' } } }, rejection: /HTTP 401/ },
+}[process.argv[2]];
 
 await server.start({ FASTPACA_API_KEY: 'key', FASTPACA_TOKEN_SECRET: 'a secret of at least thirty-two bytes' });
 const api = (path, body, method) => server.api(path, body, { method, headers: { Authorization: 'Bearer key' } });
@@ -19,9 +28,9 @@ await Promise.all(Array.from({ length: 9 }, (_, i) => chat(`spread-${i}`, 'u7', 
 const { token } = await api('/v1/tokens', { metadata: { user: 'u7' }, scopes: ['read'] });
 
 async function connect(url, credential) {
-  const client = new Client({ name: 'test', version: '1' });
+  const client = new sdk.Client({ name: 'test', version: '1' }, options);
   const requestInit = { headers: { Authorization: `Bearer ${credential}` } };
-  await client.connect(new StreamableHTTPClientTransport(new URL(`${url}/mcp`), { requestInit }));
+  await client.connect(new sdk.StreamableHTTPClientTransport(new URL(`${url}/mcp`), { requestInit }));
   return client;
 }
 
@@ -78,5 +87,5 @@ async function readRows() {
 
 await Promise.all(server.urls.map(useTools));
 await readRows();
-await assert.rejects(connect(server.url, 'wrong'), /unauthorized/i);
+await assert.rejects(connect(server.url, 'wrong'), rejection);
 console.log('all as expected');

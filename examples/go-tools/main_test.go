@@ -48,7 +48,8 @@ func newChat(t *testing.T) *client.Conversation {
 // mockProvider points both SDKs at a server with these responses, and returns its requests.
 func mockProvider(t *testing.T, responses ...string) <-chan map[string]json.RawMessage {
 	requests := make(chan map[string]json.RawMessage, len(responses))
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	// OpenAI's SDK sends no key over plain HTTP.
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request map[string]json.RawMessage
 		if json.NewDecoder(r.Body).Decode(&request) != nil || len(requests) == len(responses) {
 			http.Error(w, "unexpected request", http.StatusBadRequest)
@@ -60,6 +61,10 @@ func mockProvider(t *testing.T, responses ...string) <-chan map[string]json.RawM
 		_, _ = io.WriteString(w, response)
 	}))
 	t.Cleanup(server.Close)
+	// Both SDKs copy the default transport, which must trust the server's certificate.
+	original := http.DefaultTransport
+	http.DefaultTransport = server.Client().Transport
+	t.Cleanup(func() { http.DefaultTransport = original })
 	for _, provider := range []string{"OPENAI", "ANTHROPIC"} {
 		t.Setenv(provider+"_BASE_URL", server.URL)
 		t.Setenv(provider+"_API_KEY", "test")

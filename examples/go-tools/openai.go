@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/openai/openai-go/v3"
-	"github.com/openai/openai-go/v3/option"
-	"github.com/openai/openai-go/v3/responses"
+	"github.com/openai/openai-go/v4"
+	"github.com/openai/openai-go/v4/option"
+	"github.com/openai/openai-go/v4/responses"
 )
 
 const openAIModel = "gpt-6.1-terra"
