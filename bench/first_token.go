@@ -61,7 +61,7 @@ func firstTokens(b *bench) error {
 		return err
 	}
 	if b.opt.portkey == "" {
-		b.note("Portkey has no figures, because -portkey does not name its program; PERF.md says how to install it")
+		b.note("Portkey has no figures, because -portkey does not name its program; bench/peers/portkey.go says how to install it")
 		return nil
 	}
 	f.header = peers.PortkeyHeader(w.model.URL)

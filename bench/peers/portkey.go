@@ -7,7 +7,12 @@ import (
 )
 
 // PortkeyArgs returns the command line of Portkey's AI gateway, without its console. It listens on
-// all interfaces, since it has no setting for the host.
+// all interfaces, since it has no setting for the host. It always waits 25 ms before the first chunk.
+//
+// It needs these versions:
+//
+//	npm install --prefix bin/portkey --ignore-scripts @portkey-ai/gateway@1.15.2 @hono/node-server@1.13.8 @hono/node-ws@1.2.0
+//	go run ./bench -perf gateway -portkey bin/portkey/node_modules/.bin/gateway
 func PortkeyArgs(program string, addr netip.AddrPort) []string {
 	return []string{program, "--headless", fmt.Sprint("--port=", addr.Port())}
 }

@@ -35,6 +35,12 @@ var (
 
 // TestModel has conversations with a real model server; docs/developing.md says how to choose one.
 // It judges what the model got, and not what it replied.
+//
+// It also logs the share of the input that llama-server takes from its cache. To measure that, serve
+// the generated model without --strict and with -c 8192, name it in the environment, raise the maximum
+// of tokens, and run:
+//
+//	FASTPACA_TEST_ALL=1 go test ./e2e/gateway -v -run 'TestModel/(summary|growth)-completions' -model-turns 200
 func TestModel(t *testing.T) {
 	suite.Need(t, suite.SDK)
 	holdDialogs(t, newModelServer(t, os.Getenv))
