@@ -57,6 +57,11 @@ func TestRestartsWhileADiskIsFilled(t *testing.T) {
 		a, b := r.nodes["a"], r.nodes["b"]
 		a.wipe()
 		a.start(r.seeds)
+		// The first replicas may arrive before the map, without which the reason is raft_sync.
+		r.wait("a is in its map", func() bool {
+			m := a.member.Load()
+			return m != nil && m.machine.picture().Node(m.id) != nil
+		})
 		r.wait("a has some replicas", func() bool { return a.Shard() != nil && a.Shard().Applied(place.Shards*15/16) > 0 })
 		_, why := a.Ready()
 		require.Equal(t, "catching_up", why)
