@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/cluster/steer"
+	"github.com/fastpaca/context-store/internal/pulse"
 )
 
 // fillLogs returns as soon as the log of the first of these nodes is full.
@@ -61,6 +64,8 @@ func TestOneFullNodeFailsNoTurn(t *testing.T) {
 					caller = g.withTokenOf("ann")
 				}
 				leader := g.server.LeaderOf("chat")
+				// A check of health may hand over at once, so the log has to fill between two of them.
+				time.Sleep(pulse.Until(steer.DefaultPace().Lead) + time.Millisecond)
 				defer g.fillLogs(leader)()
 				require.True(t, g.server.Leads(leader, "chat"), "the hand-over is yet to come")
 				caller.turn(chat, "chat", nil, "a")
