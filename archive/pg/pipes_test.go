@@ -10,10 +10,11 @@ import (
 )
 
 func TestPassfileThatIsAPipeIsReadOnce(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "pgpass")
-	require.NoError(t, syscall.Mkfifo(file, 0o600))
-	go func() { _ = os.WriteFile(file, []byte("*:*:*:*:one\n"), 0o600) }()
 	r := newLoginRig(t, func(r *loginRig) {
+		// The rig may skip the test. A writer that started before that would race with the cleanup.
+		file := filepath.Join(t.TempDir(), "pgpass")
+		require.NoError(t, syscall.Mkfifo(file, 0o600))
+		go func() { _ = os.WriteFile(file, []byte("*:*:*:*:one\n"), 0o600) }()
 		r.setURL("")
 		r.url += "&passfile=" + file
 	})
