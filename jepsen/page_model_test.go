@@ -10,11 +10,16 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 )
+
+// summaryTakes is longer than the tutorials pause between two reads. As with a hosted model, they then
+// see windows whose summary is behind the chat.
+const summaryTakes = 2 * time.Second
 
 // enforceModelRules puts a proxy before the tutorial's mock, which fails the test for each request
 // that the hosted model would reject. It returns the count of the accepted requests.
@@ -42,6 +47,9 @@ func (p *page) enforceModelRules() *atomic.Int64 {
 			return
 		}
 		accepted.Add(1)
+		if bytes.Contains(body, []byte("summar")) && !bytes.Contains(body, []byte(`"tools"`)) {
+			time.Sleep(summaryTakes)
+		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.ServeHTTP(w, r)
 	})
