@@ -116,8 +116,8 @@ func readMoved(ctx context.Context, chat core.Chat, seq uint64) (*movedMessage, 
 	if info == nil {
 		return nil, err
 	}
-	moves, err := chat.Moves(ctx, m.seq)
-	if unlessMissing(err) != nil && !errors.Is(err, core.ErrOlderLeader) {
+	moves, err := readMoves(ctx, chat, m.seq)
+	if err != nil {
 		return nil, err
 	}
 	_, isLive := info.Edits.Place(m.seq)
