@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -205,18 +206,20 @@ func TestSilentNode(t *testing.T) {
 
 // TestTimeouts: each call ends in time, says what went wrong, and can be told apart.
 func TestTimeouts(t *testing.T) {
-	refused := says(503, `{"error":"unavailable","message":"no leader"}`)
+	// The pause leaves no time for a second attempt, which the deadline could cut before its answer.
+	refused := says(503, `{"error":"unavailable","message":"no leader"}`, "Retry-After", "1")
 	for text, a := range map[string]answer{
 		"no response from http": hangs(""),
 		"fastpaca: ":            hangs(`{"seq":`),
 		"no leader":             refused,
-		"Bad Gateway":           says(502, ""),
+		"Bad Gateway":           says(502, "", "Retry-After", "1"),
 	} {
 		c, _ := mock(t, a)
-		c.Timeout = 50 * time.Millisecond
+		c.Timeout = time.Second // the error can quote only an answer that has arrived
 		_, err := c.Conversation("a").Append(t.Context(), User("x"), nil)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorContains(t, err, text)
+		c.Timeout = 50 * time.Millisecond
 		for _, err := range c.Conversation("a").Events(t.Context(), &EventsOptions{After: new(int64)}) {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 		}
@@ -269,7 +272,7 @@ func TestRepeatedGuards(t *testing.T) {
 	require.ErrorIs(t, patch(conflict), ErrConflict)
 }
 
-// TestStreamOfMock: cuts anywhere, silence, a gap, and answers that are no stream.
+// TestStreamOfMock: cuts anywhere, a gap, and answers that are no stream.
 func TestStreamOfMock(t *testing.T) {
 	message := func(version, seq int) string {
 		return fmt.Sprintf("data: {\"type\":\"message\",\"version\":%d,\"seq\":%d,\"message\":{\"seq\":%d,\"role\":\"user\",\"content\":\"%d\"}}\nid: %d\n\n", version, seq, seq, seq, version)
@@ -277,14 +280,10 @@ func TestStreamOfMock(t *testing.T) {
 	end := func(version int) string {
 		return fmt.Sprintf("data: {\"type\":\"context\",\"version\":%d}\nid: %d\n\n", version, version)
 	}
-	silent := func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "text/event-stream")
-		hangs(": ping\n")(w, r)
-	}
 	c, requests := mock(t,
 		says(502, ""),
 		events(message(4, 5)+message(4, 6)[:40]),
-		silent,
+		events(": ping\n"),
 		says(200, "<html>we are back soon"),
 		events(message(4, 5)+message(4, 6)+end(4)+"data: {\"type\":\"gap\",\"expected\":3,\"actual\":9}\n\n"),
 		says(503, ""), // to the history
@@ -294,9 +293,8 @@ func TestStreamOfMock(t *testing.T) {
 		events(""),
 		events("data: {\"type\":\"gap\",\"expected\":3,\"actual\":9}\n\n"+message(7, 9)+"data: {\"type\":\"tombstoned\",\"version\":7}\n\n"),
 	)
-	c.silence = 20 * time.Millisecond
 	var got []string
-	for e, err := range c.Conversation("a").Events(t.Context(), &EventsOptions{Cursor: "3.4.0", Drafts: true}) {
+	for e, err := range c.Conversation("a").Events(bounded(t), &EventsOptions{Cursor: "3.4.0", Drafts: true}) {
 		require.NoError(t, err)
 		text := ""
 		if e.Message != nil {
@@ -328,6 +326,37 @@ func TestStreamOfMock(t *testing.T) {
 		t.Error("a stream that is over has an event")
 	}
 	require.Len(t, *requests, 1)
+}
+
+// TestSilentStream: the client leaves a silent connection, and goes on at the same cursor. On a busy
+// machine the short limit ends healthy connections too, so the number of requests is not fixed.
+func TestSilentStream(t *testing.T) {
+	const message = `data: {"type":"message","version":4,"seq":5,"message":{"seq":5,"content":"5"}}` + "\nid: 4\n\n"
+	silent := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		hangs(": ping\n")(w, r)
+	}
+	resumed := func(w http.ResponseWriter, r *http.Request) {
+		assert.Equal(t, "cursor=3&drafts=true", r.URL.RawQuery)
+		events(message+"data: {\"type\":\"tombstoned\",\"version\":7}\n\n")(w, r)
+	}
+	c, _ := mock(t, silent, events(message), silent, resumed)
+	c.silence = 20 * time.Millisecond
+	var got []string
+	for e, err := range c.Conversation("a").Events(bounded(t), &EventsOptions{Cursor: "3.4.0", Drafts: true}) {
+		require.NoError(t, err)
+		got = append(got, fmt.Sprint(e.Type))
+	}
+	require.Equal(t, []string{"message", "tombstoned"}, got)
+}
+
+// bounded returns a context for a stream, which would otherwise reconnect for ever if a test fails.
+// It has no deadline, since that would replace the client's Timeout.
+func bounded(t *testing.T) context.Context {
+	ctx, cancel := context.WithCancel(t.Context())
+	timer := time.AfterFunc(30*time.Second, cancel)
+	t.Cleanup(func() { timer.Stop() })
+	return ctx
 }
 
 // TestDraftsAfterCut: drafts begin anew on another connection, and one that does not come again has
