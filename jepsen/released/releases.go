@@ -23,6 +23,7 @@ var Releases = []Release{
 	{Commit: "ae2b174", Rules: state.RulesParts},
 	{Commit: "c14e1e01", Rules: state.RulesParts},
 	{Commit: "a5b265af", Rules: state.RulesParts},
+	{Commit: "778ff234", Rules: state.RulesParts},
 }
 
 // Newest returns the newest release.

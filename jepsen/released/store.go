@@ -49,7 +49,8 @@ func NewStore(file string) (*Store, error) {
 			s.read(e.Path)
 		}
 		// Sent again, these write nothing: a key gets its first answer, and a guard refuses.
-		if len(e.Headers) > 0 || strings.Contains(e.Body, `"if_version"`) {
+		hasKeyOrGuard := e.Headers["Idempotency-Key"] != "" || e.Headers["If-None-Match"] != ""
+		if hasKeyOrGuard || strings.Contains(e.Body, `"if_version"`) {
 			e.Name = fmt.Sprintf("write %d again", i+1)
 			s.History = append(s.History, e)
 		}
