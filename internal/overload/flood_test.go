@@ -149,3 +149,29 @@ func TestRepliesPassAFloodOfOtherWrites(t *testing.T) {
 		assert.Zero(t, q.rejected[Append])
 	}
 }
+
+// Turns, purges and revocations are of class Write.
+func TestOtherWritesPassAFloodOfAppends(t *testing.T) {
+	for _, forwarded := range []bool{false, true} {
+		q := newQueue(2, forwarded)
+		q.run(4*time.Second, q.flood(Append, 3))
+		for range 100 {
+			q.run(5*step, q.flood(Append, 3))
+			q.offer(Append, 3*q.pace) // the loader takes every free place first
+			q.offer(Write, 1)
+		}
+		assert.Positive(t, q.rejected[Append])
+		assert.Zero(t, q.rejected[Write])
+	}
+}
+
+func TestRepliesKeepTheirLimitInAMixedFlood(t *testing.T) {
+	q := newQueue(2, false)
+	mixed := func() {
+		q.offer(Write, 3*q.pace)
+		q.offer(Append, 3*q.pace)
+	}
+	q.run(10*time.Second, mixed)
+	mixed()
+	assert.Equal(t, Unfinished{Writes: 256 + 32, Appends: 256}, q.unfinished())
+}
