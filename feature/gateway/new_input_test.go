@@ -193,3 +193,36 @@ func TestNewInputNeedsNoStoredWindow(t *testing.T) {
 		assert.Contains(t, g.body(), "novel-part", "the client's own history is cut")
 	})
 }
+
+func TestLaterTurnsKeepRecordings(t *testing.T) {
+	const sound = `{"type":"input_audio","input_audio":{"data":"UklGRg==","format":"wav"}}`
+	const videoURL = `{"type":"video_url","video_url":{"url":"https://example.com/a.mp4"}}`
+	const audioURL = `{"type":"audio_url","audio_url":{"url":"https://example.com/a.ogg"}}`
+	recordings := map[string][]string{
+		chat:      {sound, videoURL, audioURL, `{"type":"video","video":["https://example.com/1.jpg","https://example.com/2.jpg"]}`},
+		responses: {sound, videoURL, audioURL, `{"type":"input_video","video":{"id":"v"}}`},
+	}
+	textTypes := map[string]string{chat: "text", responses: "input_text"}
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for path, parts := range recordings {
+			text := `{"type":"` + textTypes[path] + `","text":"What is this?"}`
+			for i, part := range parts {
+				for j, content := range []string{part, part + "," + text, text + "," + part} {
+					id := fmt.Sprint(textTypes[path], i, "-", j)
+					question := docsOf(t, `{"role":"user","content":[`+content+`]}`)[0]
+					g.sendInput(path, id, "auto", question)
+					got, _ := g.sendInput(path, id, "auto", user("And its color?"))
+					assert.Equal(t, question["content"], got[0]["content"], id)
+				}
+			}
+		}
+		// Another protocol gets no part that it would reject.
+		for _, path := range []string{messages, responses} {
+			for _, id := range []string{"text0-1", "text3-1"} {
+				g.sendInput(path, id, "auto", user("And now?"))
+				assert.Contains(t, g.body(), "What is this?")
+				assert.NotRegexp(t, `input_audio|"video"`, g.body())
+			}
+		}
+	})
+}
