@@ -29,7 +29,7 @@ func TestEncryptedReasoningGetsNoIDOfOurs(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		rejected := g.reject(400, unverifiedContent, hasEncryptedItemWithID)
 		input := append(chatWithReasoning(), user("b"))
-		g.turn(responses, "unstored", doc{"input": input, "store": false})
+		g.OK("POST", responses, doc{"conversation": "unstored", "input": input, "store": false})
 		require.Contains(t, g.body(), "SEALED")
 
 		chats := []string{"auto", "append", "record"}

@@ -45,7 +45,7 @@ func TestFullStoreBuysNoReply(t *testing.T) {
 		require.Equal(t, stored, repeated)
 		require.Equal(t, calls, g.Count())
 
-		require.Contains(t, g.turn(responses, "chat", doc{"store": false}, "c").Text, "re: c")
+		require.Contains(t, g.OK("POST", responses, doc{"conversation": "chat", "store": false, "input": "c"}).Text, "re: c")
 		recorded := g.OK("POST", chat, request(chat, nil, "c"), "X-Fastpaca-Context", "agent", "X-Fastpaca-History", "record")
 		require.Contains(t, recorded.Text, "re: c")
 

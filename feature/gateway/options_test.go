@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -206,8 +207,28 @@ func TestIndentedRequest(t *testing.T) {
 
 func TestUnstoredTurnCreatesNoContext(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
-		g.OK("POST", responses, request(responses, doc{"store": false}, "a"), "X-Fastpaca-Context", "c", "X-Fastpaca-Settings", `{"metadata":{"user":"ann"}}`)
+		g.OK("POST", responses, request(responses, doc{"store": false, "conversation": "c"}, "a"), "X-Fastpaca-Settings", `{"metadata":{"user":"ann"}}`)
 		assert.Empty(t, g.Listed(""))
+	})
+}
+
+func TestNamedContextStoresDespiteStoreFalse(t *testing.T) {
+	withGateway(t, map[string]string{"FASTPACA_GATEWAY_CONTEXT_FROM": "header:session-id"}, func(t *testing.T, g *rig) {
+		for id, c := range map[string]struct {
+			path    string
+			headers []string
+		}{
+			"header":  {responses, []string{"X-Fastpaca-Context", "header"}},
+			"url":     {"/v1/gateway/url" + responses, nil},
+			"session": {responses, []string{"Session-Id", "session"}},
+		} {
+			g.OK("POST", c.path, request(responses, doc{"store": false}, "a"), c.headers...)
+			first := fmt.Sprintf("answer %d.", g.Count())
+			g.OK("POST", c.path, request(responses, doc{"store": false, "stream": true}, "b"), c.headers...)
+			assert.Equal(t, []string{"a", first, "b"}, g.read(), id)
+			assert.Equal(t, false, g.Last().Body()["store"], "the provider keeps no copy")
+			g.hasHistory(id, "a", first, "b", fmt.Sprintf("answer %d.", g.Count()))
+		}
 	})
 }
 
