@@ -185,11 +185,15 @@ func (t *pendingTurn) checkParent(ctx context.Context) error {
 // markThread shows a linked context to browsers once the conversation itself goes on there, as after
 // a compaction. A sub-agent goes on too, but has other instructions.
 func (t *pendingTurn) markThread(ctx context.Context) {
+	// The conversation may go on after a side request, if only that context knows a purged message.
+	if t.parent == nil || t.HoldsSide {
+		return
+	}
 	continues := t.First > t.want.From && t.Cut == 0
 	followsNewestTurn := continues && t.want.Prompt != 0 && t.parentPrompt == t.want.Prompt
 	// With background requests, each turn replaces one, and the parent's newest turn may be one too.
 	isEstablished := t.Resumed && t.mayContinueParent
-	if t.parent != nil && (followsNewestTurn || isEstablished) {
+	if followsNewestTurn || isEstablished {
 		_ = family.MarkThread(ctx, t.forks.Store().Finishing().Chat(t.id)) // the next turn tries again
 	}
 }

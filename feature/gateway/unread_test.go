@@ -91,11 +91,45 @@ func TestConversationInALinkedContextIsShown(t *testing.T) {
 		extract := func(said []string) { send("compacted", true, "EXTRACT", append(said, "Update the memory.")...) }
 		require.Equal(t, shownAtLast, thread("compacted", true, "CODE", []string{"A summary.", "Got it."}, extract))
 
+		// The user has seen the reply of the first agent, so its other instructions make no side request.
+		thread("handoff", true, "CODE", nil, nothing)
+		said := []string{"A summary.", "Got it.", "Who can help?"}
+		send("handoff", true, "TRIAGE", said...)
+		said = append(said, fmt.Sprintf("answer %d.", g.Count()))
+		require.Equal(t, "thread", thread("handoff", true, "CODE", said, nothing)[2])
+
 		send("agent", true, "CODE", "The task.")
 		require.Equal(t, hidden, thread("agent", true, "EXPLORE", nil, nothing), "a sub-agent in the first exchange")
 
 		thread("chat", false, "SELL", nil, nothing)
 		require.Equal(t, hidden, thread("chat", false, "GRADE", nil, nothing), "a side thread of a longer chat")
+	})
+}
+
+// After a purge, a chat can go on in the context of a side request, since only that knows the purged text.
+func TestContextWithASideRequestIsNeverShown(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		// send returns the context that has got the turn.
+		send := func(prompt string, said ...doc) string {
+			return g.OK("POST", messages, testnode.Prompted(messages, prompt, said...), "X-Fastpaca-Context", "c",
+				"X-Fastpaca-History", "record", "X-Fastpaca-Owner", `{"user":"u7"}`).Header.Get("X-Fastpaca-Context")
+		}
+		history := []doc{user("Plan a trip.")}
+		send("HELP", user("A document.\n\nPlan a trip."))
+		side := send("EXTRACT", history[0], user("List the user's traits."))
+		for _, id := range []string{"c", side} {
+			g.OK("POST", contextPath(id)+"/messages/purge?seq=1", nil)
+		}
+		browser := g.as(g.OK("POST", "/v1/tokens", doc{"metadata": doc{"user": "u7"}, "scopes": []string{"view"}}).Fields().Text("token"))
+		// The side request must also count once it is far from the end.
+		for n := range 40 {
+			question := user(fmt.Sprint("Question ", strings.Repeat("x", n)))
+			history = append(history, question)
+			require.Equal(t, side, send("HELP", history...))
+			history = append(history, assistant(fmt.Sprintf("answer %d.", g.Count())))
+			require.Equal(t, http.StatusNotFound, browser.Do("GET", contextPath(side)+"/messages?view=live", nil).Status, "turn %d", n)
+		}
+		require.Contains(t, g.History(side), "List the user's traits.")
 	})
 }
 
