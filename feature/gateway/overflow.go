@@ -28,19 +28,23 @@ var (
 	overflowPattern = regexp.MustCompile(`context_length_exceeded|exceed_context_size|maximum context length|prompt is too long|` +
 		`(exceeds?|exceeded|longer than|greater than) (the )?(model's )?(available |maximum |max )?(context|model length)|` +
 		`exceed context limit|context (length|window|size|limit) (is only|exceeded|has been exceeded)|input is too long|` +
-		`exceeds the maximum number of tokens|exceed the configured limit`)
+		`exceeds the maximum number of tokens|exceed the configured limit|` +
+		`context length of only|truncate prompt with n_keep|` + // LM Studio
+		`inputs. must have less than|inputs. tokens \+ .max_new_tokens. must be`) // Text Generation Inference
 	limitPatterns = []*regexp.Regexp{
-		regexp.MustCompile(`n_ctx\\?": ?(\d+)`), // llama.cpp
+		regexp.MustCompile(`n_ctx(?:\\?":|:| \() ?(\d+)`), // llama.cpp, LM Studio
 		// OpenAI, vLLM, OpenRouter, SGLang
-		regexp.MustCompile(`(?:context|model) (?:length|size|window)(?: is| is only| of)? \(?(\d+)`),
+		regexp.MustCompile(`(?:context|model) (?:length|size|window)(?: is| is only| of| of only)? \(?(\d+)`),
 		regexp.MustCompile(`> (\d+)`), // Anthropic
 		regexp.MustCompile(`(\d+) maximum context length`),
 		regexp.MustCompile(`(?:configured limit of|tokens allowed) \(?(\d+)`),
+		regexp.MustCompile(`must (?:have less than|be <=) (\d+)`),
 	}
 	inputPatterns = []*regexp.Regexp{
 		regexp.MustCompile(`n_prompt_tokens\\?": ?(\d+)`),
 		regexp.MustCompile(`(\d+) in (?:the|your) (?:messages|prompt)`),
 		regexp.MustCompile(`(\d+) input tokens`),
+		regexp.MustCompile(`given: (\d+)`),
 		regexp.MustCompile(`(?:resulted in|too long:|context limit:|prompt \(length|input token count \(|input \(|request \() ?(\d+)`),
 	}
 	// vLLM stops counting one token past the limit.
@@ -61,6 +65,7 @@ func readOverflow(status int, body []byte) *overflow {
 	}
 	text := strings.ToLower(string(body[:min(len(body), maxErrorText)]))
 	text = strings.ReplaceAll(text, `\u003e`, ">")
+	text = strings.ReplaceAll(text, `\u003c`, "<")
 	// No wait helps a request that is larger than the account's rate limit by itself.
 	if limit := findNumber(text, ratePattern); limit > 0 && findNumber(text, rateRequestedPattern) > limit {
 		return &overflow{limit: limit, countsReply: true}

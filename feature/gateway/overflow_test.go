@@ -24,6 +24,9 @@ var overflowCases = map[string]*overflow{
 	`{"type":"response.failed","response":{"instructions":"prompt is too long","error":{"code":"server_error"}}}`:                                                                              nil,
 	`{"error":{"message":"max_tokens: 999999 > 64000, which is the maximum allowed number of output tokens"}}`:                                                                                 nil,
 	`{"error":{"message":"maximum context length is 8192 tokens; you requested 0 output tokens, and the prompt has at least 8193 input tokens"}}`:                                              {8192, 0, true},
+	"{\"error\":\"`inputs` tokens + `max_new_tokens` must be \\u003c= 2048. Given: 1244 `inputs` tokens and 1000 `max_new_tokens`\"}":                                                          {2048, 1244, false},
+	"{\"error\":\"Input validation error: `max_new_tokens` must be <= 192. Given: 200\"}":                                                                                                      nil,
+	`{"error":"The number of tokens to keep is greater than the context length (n_keep: 9000>= n_ctx: 8192)."}`:                                                                                {limit: 8192},
 	`{"error":{"message":"Invalid value for 'temperature'."}}`:                                                                                                                                 nil,
 }
 
