@@ -118,6 +118,7 @@ func (n *rigNode) start(seeds []string, change ...func(*Options)) *rigNode {
 			Lead: 50 * time.Millisecond, Coordinate: 100 * time.Millisecond, Spread: 100 * time.Millisecond, SpreadMost: 16,
 			SpreadAfter: time.Second, SettleIn: time.Second, ForgetAfter: 2 * time.Second,
 		},
+		rules: &ruleRange{served: previousRules, newest: state.NewestRules},
 		Shard: shard.Options{SegmentBytes: 4 << 20, Loops: 1},
 		Logf: func(event string, kv ...any) {
 			n.mu.Lock()

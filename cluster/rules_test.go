@@ -15,7 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func old(o *Options)  { o.oldBuild = true }
+// previousRules is the version of the previous release in these tests. It is state.ServedRules
+// in a release that adds a version.
+const previousRules = state.NewestRules - 1
+
+// old makes a node run the previous release, and ancient a much earlier one.
+func old(o *Options)     { o.rules = &ruleRange{previousRules, previousRules} }
+func ancient(o *Options) { o.rules = &ruleRange{state.RulesFirst, state.RulesFirst} }
+
 func hold(o *Options) { o.HoldRules = true }
 
 // follows waits until all shards on the nodes follow rules.
@@ -104,7 +111,7 @@ func TestRulesOfOlderData(t *testing.T) {
 				// Nothing must happen, so there is nothing to wait for.
 				time.Sleep(3 * a.opt.pace.Coordinate)
 				now, _ := a.Rules()
-				require.Zero(t, now)
+				require.EqualValues(t, previousRules, now)
 				a.stop()
 				a.start(nil)
 				r.follows(state.NewestRules, "a")
@@ -170,7 +177,7 @@ func testRulesDuringUpgrade(t *testing.T, r *rig) {
 	r.wait("a sees c's setting", func() bool { s := a.rulesStatus(); return s.reason("c") == place.RulesHold })
 	time.Sleep(10 * a.opt.pace.Coordinate) // nothing must happen, so there is nothing to wait for
 	s := b.rulesStatus()
-	require.Zero(t, s.InForce)
+	require.EqualValues(t, previousRules, s.InForce)
 	require.Equal(t, uint32(state.NewestRules), s.Newest)
 	again(b, old)
 	r.write("before", 50, "a", "b", "c")
@@ -197,7 +204,7 @@ func testRulesWaitForTheDown(t *testing.T, r *rig) {
 	r.waitReady("a", "b")
 	r.wait("a waits for c", func() bool { s := a.rulesStatus(); return s.reason("c") == place.RulesDown })
 	time.Sleep(10 * a.opt.pace.Coordinate) // nothing must happen, so there is nothing to wait for
-	require.Zero(t, a.rulesStatus().InForce)
+	require.EqualValues(t, previousRules, a.rulesStatus().InForce)
 	require.NoError(t, a.Drain("c"))
 	r.follows(state.NewestRules, "a", "b")
 	require.Nil(t, a.Map().ByName("c"))
@@ -214,25 +221,57 @@ func testRulesBetweenTheSteps(t *testing.T, r *rig) {
 	r.write("before", 20, "a")
 	require.NoError(t, a.decide(&place.RaiseRules{Rules: state.NewestRules, NextID: a.Map().NextID}))
 	now, _ := a.Rules()
-	require.Zero(t, now)
+	require.EqualValues(t, previousRules, now)
 	a.stop()
 	a.start(nil, hold)
 	r.follows(state.NewestRules, "a")
 	r.holds("before", 20, "a")
 }
 
-// HoldRules leaves the directory as a crash does between the first segment and the raise.
+// The first release leaves the directory as a crash does between the first segment and the raise.
 func TestAnInterruptedFirstStartIsReadyOnlyWithTheNewestRules(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, r *rig) {
-		a := r.listen("a").start(nil, func(o *Options) { o.HoldRules = true })
+		a := r.listen("a").start(nil, ancient)
 		r.waitReady("a")
 		a.stop()
 		a.start(nil, func(o *Options) {
-			o.HoldRules = false
 			o.pace.Coordinate = time.Hour // the periodic raise would hide the gap
 		})
 		r.waitReady("a")
 		inForce, newest := a.Rules()
 		require.Equal(t, newest, inForce)
+	})
+}
+
+// Data that is not served must not wait for a node that never returns.
+func TestOlderDataIsRaisedWithoutTheDown(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		r.found(ancient, "a", "b", "c")
+		r.write("before", 20, "a", "b", "c")
+		for _, name := range []string{"a", "b", "c"} {
+			r.nodes[name].stop()
+		}
+		a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
+		a.start(r.seeds)
+		b.start(r.seeds)
+		r.waitReady("a", "b")
+		require.EqualValues(t, previousRules, a.Map().Rules, "the newest version waits for all nodes")
+		r.follows(previousRules, "a", "b")
+		r.holds("before", 20, "a", "b")
+
+		c.start(r.seeds)
+		r.follows(state.NewestRules, "a", "b", "c")
+		r.holds("before", 20, "a", "b", "c")
+	})
+}
+
+func TestNewClusterUnderHoldHasThePreviousVersion(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		r.found(hold, "a", "b", "c")
+		time.Sleep(10 * r.nodes["a"].opt.pace.Coordinate) // nothing must happen, so there is nothing to wait for
+		for name, n := range r.nodes {
+			inForce, _ := n.Rules()
+			require.EqualValues(t, previousRules, inForce, name)
+		}
 	})
 }

@@ -110,12 +110,8 @@ func TestEachWayToCreateAForkMarksItsRoot(t *testing.T) {
 func TestForksFromBeforeTheMarksAreFound(t *testing.T) {
 	const suffix = "~fork-1000-00000000000a"
 	g := newFamilyRig(t, state.RulesContract, true)
-	root, forkID := g.createRoot("old")
-	before := g.shards.Writes.Load()
-	for _, id := range []string{forkID, "missing" + suffix, "imported" + suffix, "reused" + suffix} {
-		g.succeeds("PUT", contextsPrefix+id, `{}`)
-	}
-	require.Equal(t, before+4, g.shards.Writes.Load(), "an older build would stop at a mark in its log")
+	root, forkID := contextsPrefix+"old", nthFork("old", storetest.YearsAgo, 1)
+	g.shards.PutOld("alice", "old", forkID, "missing"+suffix, "imported"+suffix, "reused"+suffix)
 	g.shards.Raise(state.NewestRules)
 
 	g.purgeReaches(root, forkID)

@@ -64,7 +64,6 @@ func scripted(t *testing.T, test func(t *testing.T, r *Router, s *script)) {
 		defer stop()
 		s := &script{stop: stop, asks: [2]uint64{2}, respond: points(0)}
 		s.load = func() (*state.Context, state.Code) { return nil, state.CodeNotFound }
-		s.placement.Rules = state.RulesForks
 		for id := range uint64(5) {
 			s.placement.Nodes = append(s.placement.Nodes, place.Node{ID: id + 1, State: place.Active})
 		}

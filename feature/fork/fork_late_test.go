@@ -44,7 +44,7 @@ func (s *stallingStore) Read(id []byte, v *state.View) state.Code {
 // forkLate has a node stall at each step of a fork in turn. Meanwhile another node completes the
 // same fork, and change runs. The first node must then respond with status and write nothing.
 func forkLate(t *testing.T, status int, change func(g *httpdtest.Rig)) {
-	for _, rules := range []uint32{state.RulesLive, state.NewestRules} {
+	for _, rules := range []uint32{state.ServedRules, state.NewestRules} {
 		// The first two accesses look for the fork and create it, and the third learns its
 		// incarnation.
 		nth := int64(4)
@@ -74,7 +74,6 @@ func stallFork(t *testing.T, rules uint32, nth int64, status int, change func(g 
 	store := &stallingStore{Store: g.Store, nth: nth}
 	store.stall = func() {
 		g.Fork("c", `{"id":"fork"}`)
-		g.Store.Raise(state.RulesKeep) // for the purge of a summary
 		change(g)
 		want = whole()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/httpd/httpdtest"
 	"github.com/fastpaca/context-store/internal/testkit/apiclient"
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -69,12 +70,14 @@ func TestEmptyForkKeepsPurgedIDs(t *testing.T) {
 
 // TestForkKeepsIDsPurgedByVersion3, whose hashes include the id of the source.
 func TestForkKeepsIDsPurgedByVersion3(t *testing.T) {
-	g := httpdtest.NewAt(t, state.RulesKeep)
-	purgedChat(g.Client, "c")
-	g.Fork("c", `{"id":"before"}`)
-	skipsPurged(g.Client, "before")
+	g := httpdtest.New(t)
+	g.OK(200, "POST", "/v1/contexts/c/messages/upsert?create=true", staleChat)
+	id := []byte("c")
+	var v state.View
+	require.Equal(t, state.CodeOK, g.Store.Read(id, &v))
+	key := state.MessageKey(id, []byte("secret-id"))
+	g.Store.Command(state.Of(id), state.EncodePurgeMessages(nil, id, v.Ext.Born, key, []ring.Range{{From: 2, To: 2}}))
 
-	g.Store.Raise(state.NewestRules)
 	g.Fork("c", `{"id":"after"}`)
 	skipsPurged(g.Client, "after")
 	require.Contains(t, g.OK(200, "POST", "/v1/contexts/c/messages/upsert", staleChat), `{"seq":2,"status":"skipped","token_estimate":0,"reason":"purged"}`)

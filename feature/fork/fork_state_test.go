@@ -35,7 +35,7 @@ func served(g *apiclient.Client, id, query string) string {
 }
 
 func TestForkKeepsUsageReports(t *testing.T) {
-	for _, rules := range []uint32{state.RulesKeep, state.NewestRules} {
+	for _, rules := range []uint32{state.ServedRules, state.NewestRules} {
 		g := httpdtest.NewAt(t, rules)
 		g.OK(201, "PUT", "/v1/contexts/c", `{"token_budget":2000,"policy":{"strategy":"budget"}}`)
 		for i := range 80 {
@@ -58,7 +58,7 @@ func TestForkKeepsUsageReports(t *testing.T) {
 // TestForkBeforeASummary: a fork has the newest summary or compaction that ends within it, if the
 // source still knows that one.
 func TestForkBeforeASummary(t *testing.T) {
-	for _, rules := range []uint32{state.RulesLive, state.RulesKeep, state.NewestRules} {
+	for _, rules := range []uint32{state.ServedRules, state.NewestRules} {
 		g := httpdtest.NewAt(t, rules)
 		g.OK(201, "PUT", "/v1/contexts/c", `{"policy":{"strategy":"manual"}}`)
 		say := func(ids ...string) {

@@ -13,8 +13,6 @@ import (
 
 // Router is an httpd.Router that knows the leader. Its fields inject faults and count calls.
 type Router struct {
-	RulesBehind atomic.Uint32 // versions of the state machine that some node lacks
-
 	Cluster *Cluster
 	Self    int32
 
@@ -135,11 +133,6 @@ func (r *Router) DrainWarning(name string) string {
 		return "two copies"
 	}
 	return ""
-}
-
-// Rules implements httpd.Router.
-func (r *Router) Rules() (inForce, newest uint32) {
-	return state.NewestRules - r.RulesBehind.Load(), state.NewestRules
 }
 
 // drainError names the errors of a cluster by the node that is drained.

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -98,10 +97,7 @@ func FuzzSequence(f *testing.F) {
 func TestFaultsAreFixed(t *testing.T) {
 	for _, fault := range Faults() {
 		t.Run(fault.Name, func(t *testing.T) {
-			r := NewRun(0)
-			if fault.Requests[0].Method != "VERSION" {
-				r.Raise(state.NewestRules)
-			}
+			r := NewRun(state.NewestRules)
 			for _, request := range fault.Requests {
 				replay(t, r, request)
 			}
@@ -112,10 +108,7 @@ func TestFaultsAreFixed(t *testing.T) {
 
 func replay(t *testing.T, r *Run, request unusual.Request) {
 	if request.Method == "VERSION" {
-		version, err := strconv.ParseUint(request.Body, 10, 32)
-		require.NoError(t, err)
-		r.Raise(uint32(version))
-		return
+		return // for the release that had the fault
 	}
 	status, body := r.Send(request)
 	require.NoError(t, r.failed, "%s", request)

@@ -20,13 +20,13 @@ import (
 var record = flag.Bool("record", false, "TestRecord writes the missing files of shard/state/testdata/pinned")
 
 // TestRecord makes logs for TestPinnedLogs in shard/state. Without -record it makes one of each
-// version and discards it, which shows that a new version can be recorded.
+// served version and discards it, which shows that a new version can be recorded.
 func TestRecord(t *testing.T) {
 	dir, logs := t.TempDir(), 1
 	if *record {
 		dir, logs = "../../shard/state/testdata/pinned", 60
 	}
-	for version := range uint32(state.NewestRules + 1) {
+	for version := uint32(state.ServedRules); version <= state.NewestRules; version++ {
 		path := filepath.Join(dir, fmt.Sprintf("%d.zst", version))
 		if _, err := os.Stat(path); err == nil {
 			continue // pinned already
@@ -45,12 +45,12 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// recordLog returns the log of one sequence. Every fourth begins with an older version.
+// recordLog returns the log of one sequence. Every fourth begins with the previous release's version.
 func recordLog(t *testing.T, version uint32, seed uint64) [][]byte {
 	src := unusual.Seeded(seed)
 	first := version
 	if seed%4 == 3 {
-		first = uint32(src.IntN(int(version) + 1))
+		first = state.ServedRules
 	}
 	r := NewRun(first)
 	g := unusual.New(src, "c")
@@ -60,17 +60,15 @@ func recordLog(t *testing.T, version uint32, seed uint64) [][]byte {
 		}
 		r.Step(g)
 	}
-	if version >= state.RulesAge && seed%2 == 1 {
+	if seed%2 == 1 {
 		r.purgeByAge("c")
 	}
-	if version >= state.RulesTally {
-		purgeTurn(t, r)
-		purgeUnread(t, r)
-	}
-	if version >= state.RulesContract && seed%10 == 0 {
+	purgeTurn(t, r)
+	purgeUnread(t, r)
+	if seed%10 == 0 {
 		runLongTask(t, r)
 	}
-	if version >= state.RulesForks && seed%5 == 0 {
+	if seed%5 == 0 {
 		markForks(t, r)
 	}
 	require.NoError(t, r.Close(), "seed %d", seed)

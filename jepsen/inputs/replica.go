@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"runtime/debug"
-	"slices"
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/httpd"
@@ -70,15 +69,6 @@ func (r *replica) restart(snapshot []byte) error {
 	loaded.UseCache(r.renderings)
 	r.machine = loaded
 	return nil
-}
-
-// skipsParts reports whether a context has the policy skip_parts.
-func (r *replica) skipsParts() bool {
-	return slices.ContainsFunc(r.machine.IDs(), func(id string) bool {
-		var v state.View
-		r.Read([]byte(id), &v)
-		return v.Ext.Config.Policy.Strategy == state.SkipParts
-	})
 }
 
 // spill moves all messages out of memory that can leave it. Call it right after restart.

@@ -64,11 +64,11 @@ func (r *Run) Raise(rules uint32) {
 }
 
 // Play runs the sequence that src chooses, and returns the first violation. One sequence in eight
-// begins with an older state machine version, and is upgraded on the way.
+// begins with the previous release's state machine version, and is upgraded on the way.
 func Play(src unusual.Source) (*Run, error) {
 	rules, upgradeAt := uint32(state.NewestRules), 0
 	if src.IntN(8) == 7 {
-		rules, upgradeAt = uint32(src.IntN(state.NewestRules)), src.IntN(Operations)
+		rules, upgradeAt = state.ServedRules, src.IntN(Operations)
 	}
 	r := NewRun(rules)
 	g := unusual.New(src, "c")
@@ -172,16 +172,6 @@ func (r *Run) restart() error {
 	snapshot := r.restless.snapshot(index)
 	if r.Spilled == 0 && !bytes.Equal(snapshot, r.steady.snapshot(index)) {
 		return errors.New("the replicas have different states")
-	}
-	// Below version 4, what skip_parts removes can depend on when a replica has restarted. With
-	// that policy the replicas restart together, and less often.
-	if r.rules < state.RulesTally && r.steady.skipsParts() {
-		if index%4 != 0 {
-			return new(replica).restart(snapshot) // it must load all the same
-		}
-		if err := r.steady.restart(r.steady.snapshot(index)); err != nil {
-			return err
-		}
 	}
 	if err := r.restless.restart(snapshot); err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	"github.com/fastpaca/context-store/httpd/httpdtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/testkit/apiclient"
-	"github.com/fastpaca/context-store/shard/state"
 )
 
 func TestStaleUpsertKeepsDeletions(t *testing.T) {
@@ -233,9 +232,6 @@ func TestPurgeIgnoresNothing(t *testing.T) {
 		}
 		require.Contains(t, c.Post("/purge?seq=2", "", 400), "messages/purge?seq=")
 		c.Post("/purge/if", "", 400)
-		cluster.Routers[i].RulesBehind.Store(state.NewestRules - state.RulesLive)
-		c.Post("/purge?if_version=1", "", 503)
-		cluster.Routers[i].RulesBehind.Store(0)
 		c.Sees("m1", "m2")
 
 		for range 2 { // the second is a retry

@@ -31,12 +31,6 @@ type testStore struct {
 
 func openTestStore(t *testing.T, o shard.Options) *testStore {
 	t.Helper()
-	return openStoreWithRules(t, o, state.NewestRules)
-}
-
-// openStoreWithRules returns a store whose upgrade is held at a state machine version.
-func openStoreWithRules(t *testing.T, o shard.Options, rules uint32) *testStore {
-	t.Helper()
 	o.Dir, o.FS, o.SegmentBytes = "/data", walfs.NewMem(), 8<<20
 	node, err := shard.Open(o)
 	require.NoError(t, err)
@@ -44,7 +38,7 @@ func openStoreWithRules(t *testing.T, o shard.Options, rules uint32) *testStore 
 	require.Eventually(t, func() bool { ok, _ := node.Ready(); return ok }, 2*time.Minute, time.Millisecond)
 	for group := range uint32(state.Shards) {
 		r := shard.AcquireRequest()
-		r.Cmd = state.EncodeRaiseRules(r.Cmd[:0], rules)
+		r.Cmd = state.EncodeRaiseRules(r.Cmd[:0], state.NewestRules)
 		node.Do(group, r)
 		require.Equal(t, state.CodeOK, r.Result.Code)
 		shard.ReleaseRequest(r)
