@@ -45,7 +45,7 @@ type keepAlive struct {
 // which each filler would restart. Only the Python SDKs announce one. X-Stainless-Timeout is none:
 // in TypeScript it ends with a stream's headers, and in Go it limits the whole request.
 func hasShortReadTimeout(header http.Header) bool {
-	announced := header.Get("X-Stainless-Read-Timeout")
+	announced := header.Get(headerReadTimeout)
 	if announced == "" {
 		return false
 	}

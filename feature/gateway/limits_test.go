@@ -62,13 +62,17 @@ func TestGatewayKnowsTheLimitBeforeMeetingIt(t *testing.T) {
 	withGateway(t, withWriter, func(t *testing.T, g *rig) {
 		g.Metadata.Store("/v1/models", `{"data":[{"id":"a"},{"id":"4096","meta":{"n_ctx":4096}}]}`)
 		for mode, reply := range map[string]int{"append": 0, "auto": 1000, "record": 1000} {
+			more := doc{"model": "4096"}
+			if reply > 0 {
+				more["max_tokens"] = reply
+			}
 			g.each(mode, func(g *rig, path, id string) {
 				var history []string
 				for i := range 12 {
 					if mode == "append" {
 						history = nil
 					}
-					history = g.talk(path, id, mode, doc{"model": "4096", "max_tokens": reply}, history, fmt.Sprint("q", i, filler(350)))
+					history = g.talk(path, id, mode, more, history, fmt.Sprint("q", i, filler(350)))
 					require.LessOrEqual(g.T, int(g.newestRecord(id).Usage.Input), 4096-max(reply, 512))
 					require.Contains(g.T, g.body(), fmt.Sprint("q", max(i-3, 0), " "))
 				}

@@ -149,6 +149,7 @@ func TestErrorInsideASuccessHasItsOwnStatus(t *testing.T) {
 func TestVerdictsAreKnownByTheirCode(t *testing.T) {
 	for failure, want := range map[string]bool{
 		`{"error":{"code":"content_filter"}}`:                                                           true,
+		`{"error":{"type":"image_generation_user_error","code":"moderation_blocked"}}`:                  true,
 		`{"type":"error","code":"cyber_policy"}`:                                                        true,
 		`{"response":{"error":{"code":"image_content_policy_violation"}}}`:                              true,
 		`{"error":{"code":"400","type":"content_policy_violation"}}`:                                    true,

@@ -83,6 +83,35 @@ func TestListOfModelsComesFromTheCallersProvider(t *testing.T) {
 			assert.Equal(t, "GET /v1/models?limit=5", g.Last().Method+" "+g.Last().URL.RequestURI())
 			assert.Contains(t, g.Last().Header.Get(keyHeader), testnode.UpstreamKey)
 		}
+		const page = "/v1/models?after=m20&lifecycle%5B%5D=active&lifecycle%5B%5D=retired&order=asc"
+		g.Next(testnode.FailWith(http.StatusOK, `{"data":[]}`))
+		listed := g.OK("GET", page, nil, "Accept", "application/json")
+		assert.Equal(t, page, g.Last().URL.RequestURI())
+		assert.Empty(t, listed.Header.Get("X-Fastpaca-Ignored"))
+	})
+}
+
+func TestCallRunsAsLongAsItsClientHasAnnounced(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		f := func(status int, thinks time.Duration, headers ...string) {
+			t.Helper()
+			g.Next(func(r *testnode.Reply) {
+				select {
+				case <-time.After(thinks):
+					r.Say("Done.")
+				case <-r.Context().Done():
+				}
+			})
+			got := g.Do("POST", messages, request(messages, nil, "a"), append(headers, "X-Fastpaca-Context", "c")...)
+			assert.Equal(t, status, got.Status, headers)
+		}
+		f(504, 11*time.Minute)
+		f(504, 11*time.Minute, "X-Stainless-Timeout", "None")
+		f(200, 9*time.Minute, "X-Stainless-Timeout", "30") // in TypeScript, it ends with the headers of a stream
+		f(200, 14*time.Minute, "X-Stainless-Timeout", "900")
+		f(200, 14*time.Minute, "X-Stainless-Read-Timeout", "900.0")
+		f(504, 61*time.Minute, "X-Stainless-Timeout", "86400")
+		g.hasHistory("c", "a", "Done.", "a", "Done.", "a", "Done.")
 	})
 }
 
