@@ -145,6 +145,7 @@ func (c *conversation) read(json []byte) error {
 		c.keepOpaque(from)
 	} else {
 		c.decode(from)
+		c.dropAbandoned(from)
 		c.adapt(from)
 		c.noteApprovals(from)
 		c.checkFiles(from)

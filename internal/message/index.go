@@ -19,6 +19,9 @@ type index struct {
 	// provider is the result of modelProvider, if hasProvider.
 	provider    Shape
 	hasProvider bool
+	// fallback is the index of the last "fallback" block or 0, if soughtFallback.
+	fallback       int
+	soughtFallback bool
 
 	places []place // scratch of AppendWithout
 }
