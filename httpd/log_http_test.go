@@ -56,3 +56,31 @@ func TestOverloadWritesFewLines(t *testing.T) {
 	require.Less(t, len(out.Lines(t)), 100)
 	require.EqualValues(t, 200-strings.Count(out.String(), `"overloaded"`), counts.suppressed[outcomeOverloaded].Load())
 }
+
+// blockedSink accepts no write until it is closed, like a pipe that nobody reads.
+type blockedSink chan struct{}
+
+func (s blockedSink) Write(p []byte) (int, error) {
+	<-s
+	return len(p), nil
+}
+
+func TestBlockedLogBlocksNoRequest(t *testing.T) {
+	sink := make(blockedSink)
+	log := ops.NewLogger(sink, ops.LevelDebug)
+	defer log.Close()
+	audit := log.Audit()
+	defer audit.Close()
+	defer close(sink)
+	g := newRig(t, func(c *Config) {
+		c.Logger = log
+		c.Audit = audit
+		c.AuditLevel = AuditWrites
+	})
+	// Each append logs a line. The writer may have taken one full queue before it blocked.
+	const queued = 2 * 1024
+	for range queued + 10 {
+		require.Equal(t, 201, g.do("POST", "/v1/contexts/c/messages?create=true", `{"message":{"role":"user","content":"hi"}}`).status)
+	}
+	require.Positive(t, log.Dropped())
+}

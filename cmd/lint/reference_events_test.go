@@ -63,7 +63,7 @@ var computedEvents = map[string][]loggedEvent{
 		{"warn", "certificate_ends_soon", "a TLS certificate of this node expires soon: replace its file"},
 		{"error", "certificate_ended", "a TLS certificate of this node has expired: replace its file"},
 	},
-	"internal/ops.appendDropped": {
+	"internal/ops.start": {
 		{"error", "log_dropped", "log lines were dropped because the sink is too slow"},
 		{"error", "audit_dropped", "audit lines were dropped because the sink is too slow"},
 	},
@@ -73,7 +73,7 @@ var computedEvents = map[string][]loggedEvent{
 	"httpd/stream.closed": {{"warn", "stream_closed", "a stream was closed because its client read too slowly"}},
 	// These use a level, but log no event.
 	"internal/ops.Notice":             nil,
-	"internal/ops.appendText":         nil,
+	"internal/ops.makeSentence":       nil,
 	"cmd/fastpaca/node.terminalLevel": nil,
 }
 

@@ -5,8 +5,9 @@ import (
 	"io"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/rs/zerolog"
 )
 
 // Level is how much a log line matters.
@@ -47,61 +48,53 @@ func ParseLevel(s string) (Level, error) {
 type LogFunc func(level Level, typ, msg string, kv ...any)
 
 const (
-	// logQueue is how many lines may wait for the sink: at the longest line this holds 1024 * logLineMax = 8 MiB.
+	// logQueue is how many lines may wait for the sink: 8 MiB at logLineMax.
 	logQueue = 1024
-	// logLineMax bounds one line; fields that would overrun it are left out and "truncated":true says so.
-	logLineMax = 8 << 10
-	// logValueMax bounds one string value.
-	logValueMax = 4 << 10
-	// logBatch is how many bytes are gathered for one write to the sink.
-	logBatch = 64 << 10
-	// logCloseWait is how long Close waits for a sink that blocks.
-	logCloseWait = time.Second
+	// auditQueue is the same for audit lines: more than a tenth of a second of a busy node's writes.
+	auditQueue = 32 << 10
+	// auditLinger is the pause after each write of audit lines. Lines gather in the meantime,
+	// so that a request neither wakes the writer nor costs a system call.
+	auditLinger = 10 * time.Millisecond
 )
 
-// Logger writes one JSON object per line to a sink, from a goroutine of its own. A caller never waits for the
-// sink: when the queue is full the line is dropped and counted, and a line that says how many follows once
-// there is room. (etcd #22214: a stalled stderr pipe stalled all linearizable reads.)
+// Logger writes one JSON object per line to a sink. A caller never waits for the sink (log_queue.go).
 //
 // All methods are safe for concurrent use and do nothing on a nil *Logger.
 type Logger struct {
 	level  Level
-	sink   io.Writer
 	person bool // a person reads the lines at a terminal, not a program
 	now    func() time.Time
 
-	sinkMu      *sync.Mutex   // shared with the logger that Audit returns
-	linger      time.Duration // pause after each write
-	droppedType string        // of the line that reports dropped ones
-
-	pool    sync.Pool // *LogLine
-	queue   chan *LogLine
-	dropped atomic.Uint64
-	errors  atomic.Uint64 // writes that the sink refused
-
-	once sync.Once
-	stop chan struct{}
-	done chan struct{}
+	encoder zerolog.Logger
+	queue   *lineQueue
 }
 
 // NewLogger starts a logger that writes lines of at least level to sink. Close it to flush.
-func NewLogger(sink io.Writer, level Level) *Logger { return newLogger(sink, level, false) }
-
-func newLogger(sink io.Writer, level Level, person bool) *Logger {
-	l := makeLogger(sink, level, person, logQueue)
-	go l.run()
+func NewLogger(sink io.Writer, level Level) *Logger {
+	l := &Logger{level: level, now: time.Now}
+	l.start(&lineQueue{sink: sink, sinkMu: new(sync.Mutex), maxLines: logQueue}, "log_dropped")
 	return l
 }
 
-func makeLogger(sink io.Writer, level Level, person bool, queue int) *Logger {
-	l := &Logger{
-		level: level, sink: sink, person: person, now: time.Now,
-		sinkMu: new(sync.Mutex), droppedType: "log_dropped",
-		queue: make(chan *LogLine, queue),
-		stop:  make(chan struct{}), done: make(chan struct{}),
+// Audit starts a second logger on the same sink, for the audit log. It ignores the level of l, and
+// has its own queue, so that debug lines cannot displace its lines. Close it before l.
+func (l *Logger) Audit() *Logger {
+	if l == nil {
+		return nil
 	}
-	l.pool.New = func() any { return &LogLine{log: l, buf: make([]byte, 0, 256)} }
-	return l
+	audit := &Logger{level: LevelInfo, person: l.person, now: time.Now}
+	audit.start(&lineQueue{sink: l.queue.sink, sinkMu: l.queue.sinkMu, maxLines: auditQueue, linger: auditLinger}, "audit_dropped")
+	return audit
+}
+
+// start connects l to its queue. A line of droppedType reports the lines that the queue has dropped.
+func (l *Logger) start(queue *lineQueue, droppedType string) {
+	l.queue = queue
+	l.encoder = zerolog.New(boundedLines{queue})
+	queue.start(func(to io.Writer, dropped uint64) {
+		encoder := zerolog.New(to)
+		l.begin(&encoder, LevelError, droppedType).Uint("count", dropped).Send("the log sink did not keep up, lines were dropped")
+	})
 }
 
 // Enabled says whether lines of level are written.
@@ -112,7 +105,7 @@ func (l *Logger) Dropped() uint64 {
 	if l == nil {
 		return 0
 	}
-	return l.dropped.Load()
+	return l.queue.dropped.Load()
 }
 
 // Func returns l as a LogFunc, for the packages below.
@@ -141,99 +134,23 @@ func (l *Logger) Line(level Level, typ string) *LogLine {
 	if !l.Enabled(level) {
 		return nil
 	}
-	return l.begin(level, typ)
+	return l.begin(&l.encoder, level, typ)
 }
 
-// begin begins a line of any level.
-func (l *Logger) begin(level Level, typ string) *LogLine {
-	e := l.pool.Get().(*LogLine)
-	e.cut = false
-	b := append(e.buf[:0], `{"time":"`...)
-	// Package time has a fast path for this layout, but none for one with milliseconds.
-	now := l.now().UTC()
-	b = now.AppendFormat(b, time.RFC3339)
-	ms := now.Nanosecond() / 1e6
-	b = append(b[:len(b)-len("Z")], '.', byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z')
-	b = append(b, `","level":"`...)
-	b = append(b, levelNames[level]...)
-	b = append(b, `","type":`...)
-	e.buf = appendLogString(b, typ)
-	return e
+// begin begins a line of any level. It names the fields itself, because zerolog's names and formats
+// are global variables.
+func (l *Logger) begin(encoder *zerolog.Logger, level Level, typ string) *LogLine {
+	const layout = "2006-01-02T15:04:05.000Z"
+	var room [len(time.RFC3339Nano)]byte // AppendFormat writes all nanoseconds, and then cuts them
+	now := l.now().UTC().AppendFormat(room[:0], layout)
+	return (*LogLine)(encoder.Log().Bytes("time", now).Str("level", level.String()).Str("type", typ))
 }
 
 // Close writes what is queued and stops. It gives up on a sink that blocks for longer than a second; lines
 // sent after Close are lost.
 func (l *Logger) Close() {
-	if l == nil {
-		return
-	}
-	l.once.Do(func() { close(l.stop) })
-	t := time.NewTimer(logCloseWait)
-	defer t.Stop()
-	select {
-	case <-l.done:
-	case <-t.C:
-	}
-}
-
-// run is the only goroutine that touches the sink.
-func (l *Logger) run() {
-	defer close(l.done)
-	buf := make([]byte, 0, logBatch)
-	var told uint64
-	for stopping := false; !stopping || len(l.queue) > 0; {
-		select {
-		case e := <-l.queue:
-			buf = l.take(buf, e)
-		case <-l.stop:
-			stopping = true
-		}
-		buf = l.gather(buf)
-		if n := l.dropped.Load(); n != told {
-			buf = l.appendDropped(buf, n-told)
-			told = n
-		}
-		l.write(buf)
-		if len(buf) < logBatch-logLineMax && !stopping { // the queue was empty
-			time.Sleep(l.linger)
-		}
-		buf = buf[:0]
-	}
-}
-
-// gather appends the lines that wait, up to about logBatch bytes, without blocking.
-func (l *Logger) gather(buf []byte) []byte {
-	for len(buf) < logBatch-logLineMax {
-		select {
-		case e := <-l.queue:
-			buf = l.take(buf, e)
-		default:
-			return buf
-		}
-	}
-	return buf
-}
-
-func (l *Logger) take(buf []byte, e *LogLine) []byte {
-	buf = append(buf, e.buf...)
-	l.pool.Put(e)
-	return buf
-}
-
-func (l *Logger) appendDropped(buf []byte, n uint64) []byte {
-	e := l.Line(LevelError, l.droppedType).Uint("count", n)
-	e.finish("the log sink did not keep up, lines were dropped")
-	return l.take(buf, e)
-}
-
-func (l *Logger) write(buf []byte) {
-	if len(buf) == 0 {
-		return
-	}
-	l.sinkMu.Lock()
-	defer l.sinkMu.Unlock()
-	if _, err := l.sink.Write(buf); err != nil {
-		l.errors.Add(1) // nowhere to say so; fastpaca_log_write_errors_total does
+	if l != nil {
+		l.queue.close()
 	}
 }
 
@@ -242,5 +159,5 @@ func (l *Logger) WriteErrors() uint64 {
 	if l == nil {
 		return 0
 	}
-	return l.errors.Load()
+	return l.queue.writeErrors.Load()
 }

@@ -29,6 +29,6 @@ func TestLogAllocatesNothing(t *testing.T) {
 		appended(on)
 	}
 	close(sink)
-	require.Eventually(t, func() bool { return len(on.queue) == 0 }, 40*time.Second, 2*time.Millisecond)
+	require.Eventually(t, func() bool { return isDrained(on) }, 40*time.Second, 2*time.Millisecond)
 	require.Zero(t, testing.AllocsPerRun(1000, func() { appended(on) }), "enabled level")
 }

@@ -1,57 +1,52 @@
 package ops
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
-	"unicode/utf8"
+
+	"github.com/rs/zerolog"
+)
+
+const (
+	// logLineMax bounds the fields of a line. Those beyond it are left out, and "truncated":true says so.
+	logLineMax = 8 << 10
+	// logValueMax bounds one string value.
+	logValueMax = 4 << 10
 )
 
 // LogLine is one line under construction, from Logger.Line to Send. It belongs to one goroutine and may not be
-// used after Send. Building and sending a line allocates nothing in steady state. Keys are literals of the
-// program and are written without escaping.
-type LogLine struct {
-	log *Logger
-	buf []byte
-	cut bool // a field was left out for length
-}
+// used after Send. Building and sending a line allocates nothing in steady state.
+type LogLine zerolog.Event
+
+func (e *LogLine) event() *zerolog.Event { return (*zerolog.Event)(e) }
 
 // Str adds a string.
-func (e *LogLine) Str(key, v string) *LogLine { return addString(e, key, v) }
+func (e *LogLine) Str(key, v string) *LogLine {
+	return (*LogLine)(e.event().Str(key, v[:min(len(v), logValueMax)]))
+}
 
 // Bytes adds a string given as bytes; v is copied.
-func (e *LogLine) Bytes(key string, v []byte) *LogLine { return addString(e, key, v) }
+func (e *LogLine) Bytes(key string, v []byte) *LogLine {
+	return (*LogLine)(e.event().Bytes(key, v[:min(len(v), logValueMax)]))
+}
 
 // Uint adds a number.
-func (e *LogLine) Uint(key string, v uint64) *LogLine {
-	if e.room(key, 20) {
-		e.buf = strconv.AppendUint(e.key(key), v, 10)
-	}
-	return e
-}
+func (e *LogLine) Uint(key string, v uint64) *LogLine { return (*LogLine)(e.event().Uint64(key, v)) }
 
 // Int adds a number.
-func (e *LogLine) Int(key string, v int64) *LogLine {
-	if e.room(key, 20) {
-		e.buf = strconv.AppendInt(e.key(key), v, 10)
-	}
-	return e
-}
+func (e *LogLine) Int(key string, v int64) *LogLine { return (*LogLine)(e.event().Int64(key, v)) }
 
 // Bool adds true or false.
-func (e *LogLine) Bool(key string, v bool) *LogLine {
-	if e.room(key, 5) {
-		e.buf = strconv.AppendBool(e.key(key), v)
-	}
-	return e
-}
+func (e *LogLine) Bool(key string, v bool) *LogLine { return (*LogLine)(e.event().Bool(key, v)) }
 
 // Dur adds a duration as milliseconds with three decimals; name the key ..._ms.
 func (e *LogLine) Dur(key string, d time.Duration) *LogLine {
-	if e.room(key, 24) {
-		e.buf = strconv.AppendFloat(e.key(key), float64(d)/1e6, 'f', 3, 64)
-	}
-	return e
+	var room [24]byte
+	return (*LogLine)(e.event().RawJSON(key, strconv.AppendFloat(room[:0], float64(d)/1e6, 'f', 3, 64)))
 }
 
 // Err adds "error", if there is one.
@@ -59,33 +54,12 @@ func (e *LogLine) Err(err error) *LogLine {
 	if e == nil || err == nil {
 		return e
 	}
-	return addString(e, "error", err.Error())
+	return e.Str("error", err.Error())
 }
 
 // Send ends the line with its message and hands it over. It never blocks: with the queue full the line is
 // dropped and counted.
-func (e *LogLine) Send(msg string) {
-	if e == nil {
-		return
-	}
-	e.finish(msg)
-	l := e.log
-	select {
-	case l.queue <- e:
-	default:
-		l.dropped.Add(1)
-		l.pool.Put(e)
-	}
-}
-
-func (e *LogLine) finish(msg string) {
-	if e.cut {
-		e.buf = append(e.buf, `,"truncated":true`...)
-	}
-	e.buf = append(e.buf, `,"msg":`...)
-	e.buf = appendLogString(e.buf, msg)
-	e.buf = append(e.buf, '}', '\n')
-}
+func (e *LogLine) Send(msg string) { e.event().Str("msg", msg).Send() }
 
 func (e *LogLine) any(key string, v any) {
 	switch v := v.(type) {
@@ -113,77 +87,45 @@ func (e *LogLine) any(key string, v any) {
 	}
 }
 
-// room says whether a field whose value takes so many bytes still fits.
-func (e *LogLine) room(key string, value int) bool {
-	if e == nil {
-		return false
+// lineSeparators escapes the characters that JSON allows, but at which a log viewer may begin a line.
+// A client could forge one with them.
+var lineSeparators = strings.NewReplacer("\u2028", `\u2028`, "\u2029", `\u2029`)
+
+// boundedLines receives one line in each write, and queues it within the bounds of a line.
+type boundedLines struct{ queue *lineQueue }
+
+func (b boundedLines) Write(p []byte) (int, error) {
+	line := p
+	if bytes.IndexByte(line, "\u2028"[0]) >= 0 { // both separators begin with this byte
+		line = []byte(lineSeparators.Replace(string(line)))
 	}
-	if len(e.buf)+len(key)+value+4 > logLineMax {
-		e.cut = true
-		return false
+	if len(line) > logLineMax {
+		line = truncate(line)
 	}
-	return true
+	b.queue.add(line)
+	return len(p), nil
 }
 
-func (e *LogLine) key(key string) []byte {
-	b := append(e.buf, ',', '"')
-	b = append(b, key...)
-	return append(b, '"', ':')
-}
-
-func addString[S string | []byte](e *LogLine, key string, v S) *LogLine {
-	if len(v) > logValueMax {
-		v = v[:logValueMax]
-	}
-	if !e.room(key, 2+len(v)) {
-		return e
-	}
-	before := len(e.buf)
-	e.buf = appendLogString(e.key(key), v)
-	if len(e.buf) > logLineMax { // escapes
-		e.buf, e.cut = e.buf[:before], true
-	}
-	return e
-}
-
-const hexDigits = "0123456789abcdef"
-
-// appendLogString appends v as a JSON string. Bytes that are not UTF-8 become U+FFFD; control characters and
-// what a terminal or a log viewer may take for markup (DEL, U+2028, U+2029) are escaped, so that no client can
-// forge a line.
-func appendLogString[S string | []byte](dst []byte, v S) []byte {
-	dst = append(dst, '"')
-	plain := 0 // most strings need no escapes, and are copied at once
-	for plain < len(v) && v[plain]-' ' < 0x7f-' ' && v[plain] != '"' && v[plain] != '\\' {
-		plain++
-	}
-	dst = append(dst, v[:plain]...)
-	for i := plain; i < len(v); {
-		c := v[i]
-		if c < utf8.RuneSelf {
-			switch {
-			case c == '"' || c == '\\':
-				dst = append(dst, '\\', c)
-			case c < 0x20 || c == 0x7f:
-				dst = append(dst, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
-			default:
-				dst = append(dst, c)
-			}
-			i++
-			continue
+// truncate returns a line without the fields that overrun logLineMax. Its last field, the message, stays.
+func truncate(line []byte) []byte {
+	// The line is zerolog's JSON, so decoding cannot fail.
+	d := json.NewDecoder(bytes.NewReader(line))
+	_, _ = d.Token()
+	kept, mark := []byte("{"), ""
+	for d.More() {
+		from := d.InputOffset()
+		_, _ = d.Token()
+		_ = d.Decode(new(json.RawMessage))
+		field := line[from:d.InputOffset()] // with the comma before it
+		switch {
+		case !d.More():
+			kept = append(kept, mark...)
+			kept = append(kept, field...)
+		case len(kept)+len(field) <= logLineMax:
+			kept = append(kept, field...)
+		default:
+			mark = `,"truncated":true`
 		}
-		r, n := decodeRune(v[i:])
-		if r == 0x2028 || r == 0x2029 {
-			dst = append(dst, '\\', 'u', '2', '0', '2', hexDigits[r&15])
-		} else {
-			dst = utf8.AppendRune(dst, r) // RuneError for a bad byte
-		}
-		i += n
 	}
-	return append(dst, '"')
-}
-
-func decodeRune[S string | []byte](v S) (rune, int) {
-	var b [utf8.UTFMax]byte
-	return utf8.DecodeRune(b[:copy(b[:], v)])
+	return append(kept, "}\n"...)
 }

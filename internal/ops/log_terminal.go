@@ -2,13 +2,15 @@ package ops
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
+	"fmt"
 	"io"
 	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 )
 
@@ -18,7 +20,9 @@ const noticeType = "notice"
 // NewTerminalLogger starts a logger for a person at a terminal. Its lines are text instead of JSON,
 // and Notice adds sentences of their own.
 func NewTerminalLogger(sink io.Writer, level Level) *Logger {
-	return newLogger(&terminal{sink}, level, true)
+	l := NewLogger(terminal{sink}, level)
+	l.person = true
+	return l
 }
 
 // IsTerminal reports whether w is a terminal. A pipe, a file and /dev/null are none.
@@ -47,93 +51,49 @@ func (l *Logger) ForPerson() bool { return l != nil && l.person }
 // lines it does nothing: programs that read those have the events.
 func (l *Logger) Notice(text string) {
 	if l.ForPerson() {
-		l.begin(LevelError, noticeType).Send(text)
+		l.begin(&l.encoder, LevelError, noticeType).Send(text)
 	}
 }
 
 // terminal is a sink that rewrites each JSON line of a Logger as text:
 //
-//	12:00:15 warning: the connections to a node are lost (id=2 at=10.0.0.2:4000)
+//	12:00:15 warning: the connections to a node are lost at=10.0.0.2:4000 id=2
 //
 // It gets whole lines only, as Logger writes them.
 type terminal struct{ out io.Writer }
 
-func (t *terminal) Write(p []byte) (int, error) {
-	var text []byte
+func (t terminal) Write(p []byte) (int, error) {
+	console := zerolog.ConsoleWriter{Out: t.out, NoColor: true, PartsOrder: []string{zerolog.MessageFieldName}, FormatPrepare: makeSentence}
 	for line := range bytes.Lines(p) {
-		text = appendText(text, line)
-	}
-	if _, err := t.out.Write(text); err != nil {
-		return 0, err
+		if _, err := console.Write(line); err != nil {
+			return 0, err
+		}
 	}
 	return len(p), nil
 }
 
-// appendText appends the text of one JSON line. The fields keep their order.
-func appendText(dst, line []byte) []byte {
-	var at, level, typ, msg, reason string
-	var fields []string
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.UseNumber()
-	_, err := d.Token() // the brace
-	for err == nil && d.More() {
-		var key json.Token
-		if key, err = d.Token(); err != nil {
-			break
-		}
-		var value any
-		err = d.Decode(&value)
-		text, isText := value.(string)
-		switch key {
-		case "time":
-			at = text
-		case "level":
-			level = text
-		case "type":
-			typ = text
-		case "msg":
-			msg = text
-		case "error":
-			reason = text
-		default:
-			if !isText {
-				raw, _ := json.Marshal(value) // it was JSON a moment ago
-				text = string(raw)
-			}
-			fields = append(fields, key.(string)+"="+quoteValue(text))
-		}
+// makeSentence replaces the fields that every line has, and its error, by the text before the others.
+func makeSentence(fields map[string]any) error {
+	take := func(key string) string {
+		text, _ := fields[key].(string)
+		delete(fields, key)
+		return printable(text)
 	}
-	if err != nil {
-		return append(dst, line...) // not a line of ours: better unread than lost
-	}
+	at, level, typ, msg, reason := take("time"), take("level"), take("type"), take("msg"), take("error")
 	if typ == noticeType {
-		return append(append(dst, printable(msg)...), '\n')
-	}
-	if when, err := time.Parse(time.RFC3339, at); err == nil {
-		dst = when.Local().AppendFormat(dst, "15:04:05 ")
+		fields[zerolog.MessageFieldName] = msg
+		return nil
 	}
 	if level == LevelWarn.String() {
 		level = "warning"
 	}
-	if msg == "" {
-		msg = typ
-	}
-	dst = append(append(append(dst, level...), ": "...), printable(msg)...)
+	when, err := time.Parse(time.RFC3339, at)
+	sentence := fmt.Sprintf("%s %s: %s", when.Local().Format(time.TimeOnly), level, cmp.Or(msg, typ))
 	if reason != "" {
-		dst = append(append(dst, ": "...), printable(reason)...)
+		sentence += ": " + reason
 	}
-	if len(fields) > 0 {
-		dst = append(append(append(dst, " ("...), strings.Join(fields, " ")...), ')')
-	}
-	return append(dst, '\n')
-}
-
-// quoteValue returns v as it is where it is one word, and quoted elsewhere.
-func quoteValue(v string) string {
-	if v == "" || strings.ContainsAny(v, " \"()=") || printable(v) != v {
-		return strconv.Quote(v)
-	}
-	return v
+	fields[zerolog.MessageFieldName] = sentence
+	return err
 }
 
 // printable returns v as one line without control characters: a client must not be able to forge a

@@ -27,10 +27,10 @@ func TestTerminalLinesAreText(t *testing.T) {
 	l.Close()
 	require.Equal(t, strings.Join([]string{
 		"Fastpaca serves http://127.0.0.1:4000",
-		`12:00:15 warning: the connections to a node are lost (id=2 at=10.0.0.2:4000 silent="a:1 b:1" none="" ok=true)`,
+		`12:00:15 warning: the connections to a node are lost at=10.0.0.2:4000 id=2 none= ok=true silent="a:1 b:1"`,
 		"12:00:15 error: the node cannot run: port in use; disk full",
 		"12:00:15 error: no_sentence",
-		`12:00:15 warning: a\x1b[2Jb (id="x\n12:00:15 error: y" rtl="\u202e" é=ü)`,
+		`12:00:15 warning: a\x1b[2Jb id="x\n12:00:15 error: y" rtl="\u202e" é="ü"`,
 		"",
 	}, "\n"), sink.String())
 }

@@ -3,7 +3,9 @@ package ops
 import (
 	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/testkit/logtest"
@@ -29,6 +31,9 @@ func TestLogLinesAreJSON(t *testing.T) {
 			"d": "e", "f": "1.5", "msg": "with kv"},
 	}, got)
 	require.Equal(t, 2, strings.Count(sink.String(), "\n"), "no value may break a line")
+	require.NotContains(t, sink.String(), "\u2028", "nor in a log viewer")
+	require.True(t, strings.HasPrefix(sink.String(), `{"time":"2025-01-24T12:00:15.120Z","level":"info","type":"snapshot",`))
+	require.Contains(t, sink.String(), `"c":1000.000,`, "a log stack must not take a duration for an integer")
 }
 
 func TestLogLineIsBounded(t *testing.T) {
@@ -45,6 +50,61 @@ func TestLogLineIsBounded(t *testing.T) {
 	l.Close()
 	require.Less(t, len(sink.String()), logLineMax+200)
 	require.Equal(t, true, sink.Lines(t)[0]["truncated"])
+}
+
+func TestLongLineKeepsWhatFits(t *testing.T) {
+	var sink logtest.Buffer
+	l := NewLogger(&sink, LevelInfo)
+	long := strings.Repeat("x", 2*logValueMax)
+	l.Line(LevelInfo, "long").Str("first", long).Bytes("second", []byte(long)).Str("short", `a,"b`).Send("end")
+	l.Line(LevelInfo, "cut").Str("value", long[:logValueMax-1]+"é").Send("")
+	l.Line(LevelInfo, "wordy").Uint("seq", 1).Send(long)
+	l.Close()
+
+	lines := sink.Lines(t)
+	for _, line := range lines {
+		delete(line, "time")
+	}
+	require.Equal(t, []map[string]any{
+		{"level": "info", "type": "long", "first": long[:logValueMax], "short": `a,"b`, "truncated": true, "msg": "end"},
+		{"level": "info", "type": "cut", "value": long[:logValueMax-1] + "\ufffd", "msg": ""},
+		{"level": "info", "type": "wordy", "seq": 1.0, "msg": long},
+	}, lines)
+}
+
+func isDrained(l *Logger) bool {
+	l.queue.mu.Lock()
+	defer l.queue.mu.Unlock()
+	return l.queue.lines == 0
+}
+
+func TestCloseGivesUpOnABlockedSink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sink := &stuckSink{open: make(chan struct{})}
+		defer close(sink.open)
+		l := NewLogger(sink, LevelInfo)
+		l.Line(LevelInfo, "stuck").Send("x")
+		began := time.Now()
+		l.Close()
+		require.Equal(t, logCloseWait, time.Since(began))
+	})
+}
+
+// writesSink records each write, and fails it.
+type writesSink struct{ writes []string }
+
+func (s *writesSink) Write(p []byte) (int, error) {
+	s.writes = append(s.writes, string(p))
+	return 0, errors.New("broken pipe")
+}
+
+func TestBacklogIsWrittenInWholeLines(t *testing.T) {
+	var sink writesSink
+	q := lineQueue{sink: &sink, sinkMu: new(sync.Mutex)}
+	line := strings.Repeat("x", 999) + "\n"
+	q.write([]byte(strings.Repeat(line, 100)))
+	require.Equal(t, []string{strings.Repeat(line, 66), strings.Repeat(line, 34)}, sink.writes)
+	require.EqualValues(t, 2, q.writeErrors.Load())
 }
 
 // stuckSink blocks until it is opened.
@@ -65,7 +125,7 @@ func TestLogNeverBlocksAndCountsWhatItDrops(t *testing.T) {
 	dropped := l.Dropped()
 	require.Greater(t, dropped, uint64(0))
 	close(sink.open)
-	require.Eventually(t, func() bool { return len(l.queue) == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return isDrained(l) }, 10*time.Second, time.Millisecond)
 	l.Line(LevelInfo, "after").Send("x") // the writer may have slept through the drops
 	l.Close()
 
@@ -124,7 +184,7 @@ func TestAuditLogAccountsForEveryLine(t *testing.T) {
 	}
 	close(sink.open)
 	audit.Close()
-	<-audit.done
+	<-audit.queue.done
 	written, dropped := 0.0, 0.0
 	for _, m := range sink.Lines(t) {
 		if m["type"] == "audit_dropped" {
