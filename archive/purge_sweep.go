@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -88,10 +89,8 @@ func (s *purgeSweep) pace(ctx context.Context) error {
 		return nil
 	}
 	rest := min(sweepShare*now.Sub(s.sliceBegan), sweepRestMax)
-	select {
-	case <-ctx.Done():
+	if sleep.For(ctx, rest) != nil {
 		return ctx.Err()
-	case <-time.After(rest):
 	}
 	s.rested += rest
 	s.beginSlice(sweepSlice)

@@ -10,6 +10,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/sleep"
 )
 
 // The rounds of discovery. A node without a cluster looks often: every other node waits for it. A member looks now and then,
@@ -43,10 +44,7 @@ func (d *discovery) discover() {
 		if d.node.member() != nil {
 			wait = roundMissing
 		}
-		select {
-		case <-time.After(wait):
-		case <-d.ctx.Done():
-		}
+		_ = sleep.For(d.ctx, wait) // the next step sees that the context has ended
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -128,10 +129,7 @@ func (j *job) metered(t Transport) Transport {
 	return func(ctx context.Context, body []byte) ([]byte, error) {
 		body, err := t(ctx, body)
 		if total := j.readBytes.Add(int64(len(body))); j.BytesPerSecond > 0 {
-			select {
-			case <-time.After(time.Until(j.began.Add(time.Duration(float64(total) / float64(j.BytesPerSecond) * 1e9)))):
-			case <-ctx.Done():
-			}
+			_ = sleep.For(ctx, time.Until(j.began.Add(time.Duration(float64(total)/float64(j.BytesPerSecond)*1e9)))) // the next step sees that the context has ended
 		}
 		return body, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -250,7 +251,7 @@ func (g *Guard) Watch(ctx context.Context) {
 	done := make(chan struct{})
 	go func() { // apart, because a request to the archive may hang
 		defer close(done)
-		for round := 1; pause(ctx, g.Archive.MarkEvery/2); round++ {
+		for round := 1; sleep.For(ctx, g.Archive.MarkEvery/2) == nil; round++ {
 			if round%2 == 1 || !g.Node.Shard().Leads(place.Group) {
 				_, _, _ = g.checkMark(ctx)
 			} else if g.advance(ctx) == nil {
@@ -258,7 +259,7 @@ func (g *Guard) Watch(ctx context.Context) {
 			}
 		}
 	}()
-	for g.Node.Recovery().Standby == place.Promoted && pause(ctx, standbyPoll) {
+	for g.Node.Recovery().Standby == place.Promoted && sleep.For(ctx, standbyPoll) == nil {
 	}
 	cancel()
 	<-done
@@ -276,15 +277,6 @@ func (g *Guard) keepNotes(ctx context.Context) {
 		g.trimmed = now
 		_ = archive.TrimJournal(ctx, g.Archive.Store, now)
 	}
-}
-
-// pause waits for d. It returns false if ctx is done.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // lookup returns a context as the leader of its shard has it.

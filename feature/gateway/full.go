@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -35,7 +36,7 @@ func (w *storageWait) pause(ctx context.Context) error {
 	if time.Now().After(w.deadline) {
 		return errStorageFull
 	}
-	return feature.Sleep(ctx, handOverPoll)
+	return sleep.For(ctx, handOverPoll)
 }
 
 // mustBeStored reports whether the client gets an error unless the turn is stored. A retry whose

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/backoff"
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -55,7 +55,7 @@ func (t *pendingTurn) awaitWindow(ctx context.Context) (turn.Window, error) {
 		if t.want.Retry {
 			t.unlock() // the POST may have used up the leader's note that the client's last attempt failed
 		}
-		if err := feature.Sleep(ctx, backoff.Delay(100*time.Millisecond, 2*time.Second, waits)); err != nil {
+		if err := sleep.For(ctx, backoff.Delay(100*time.Millisecond, 2*time.Second, waits)); err != nil {
 			return window, err
 		}
 	}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -210,7 +210,7 @@ func (j *job) release(ctx context.Context) error {
 		return err
 	}
 	j.claim = client.Claim{}
-	return feature.Sleep(ctx, 2*releaseTTL)
+	return sleep.For(ctx, 2*releaseTTL)
 }
 
 func (j *job) measure(p prompt) upstream.Text {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -77,10 +78,7 @@ func (w *ShardWatch) awaitDown(ctx context.Context, needs state.ShardSet) {
 			}
 		}
 		w.mu.Unlock()
-		select {
-		case <-time.After(w.Every):
-		case <-ctx.Done():
-		}
+		_ = sleep.For(ctx, w.Every) // the next step sees that the context has ended
 	}
 }
 

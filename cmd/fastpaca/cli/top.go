@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/fastpaca/context-store/internal/sleep"
 	"github.com/urfave/cli/v3"
 )
 
@@ -64,9 +65,7 @@ func (c *call) top(ctx context.Context, every time.Duration, count int) error {
 		if n == count {
 			return nil
 		}
-		select {
-		case <-time.After(every):
-		case <-ctx.Done():
+		if sleep.For(ctx, every) != nil {
 			return nil
 		}
 	}
