@@ -18,6 +18,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/internal/quota"
+	"github.com/fastpaca/context-store/internal/sleep"
 )
 
 // Config says where the bucket is, and how to get in.
@@ -181,9 +182,7 @@ func (c *client) putPaced(ctx context.Context, key string, b []byte, opts minio.
 		if try >= c.tries || minio.ToErrorResponse(err).StatusCode != http.StatusTooManyRequests {
 			return info, err
 		}
-		select {
-		case <-time.After(keyWritePause):
-		case <-ctx.Done():
+		if sleep.For(ctx, keyWritePause) != nil {
 			return info, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/internal/sleep"
 )
 
 // Notes. An object is noted before it is written, and the note is removed when the index has all
@@ -43,13 +44,13 @@ func (s *Store) leftovers(ctx context.Context) (list []leftover, err error) {
 	}
 	texts := make([]string, len(names))
 	err = each(ctx, len(names), func(i int) error {
-		if text, ok := s.cache.get(names[i]); ok { // a note never changes
+		if text, ok := s.cache.Get(names[i]); ok { // a note never changes
 			texts[i] = text.(string)
 			return nil
 		}
 		b, _, err := s.client.get(ctx, names[i], 0, 0, "")
 		if texts[i] = string(b); err == nil {
-			s.cache.add(names[i], texts[i], len(b))
+			s.remember(names[i], texts[i], len(b))
 		}
 		return ignore(err, errMissing) // removed since
 	})
@@ -80,9 +81,7 @@ func (s *Store) arrived(ctx context.Context, l leftover) (gone bool, err error) 
 		if time.Now().After(l.deadline) {
 			break
 		}
-		select {
-		case <-time.After(notePause):
-		case <-ctx.Done():
+		if sleep.For(ctx, notePause) != nil {
 			return false, ctx.Err()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/internal/sleep"
 )
 
 // partition is what a Store knows of one partition's index.
@@ -154,7 +155,7 @@ func (s *Store) load(ctx context.Context, p *partition, fresh bool) (*manifest, 
 	next.etag = etag
 	if m != nil && next.generation < m.generation {
 		p.manifest.Store(next) // the bucket was set back to an older state: what we knew is not so any more
-		s.cache.reset()
+		s.cache.RemoveFunc(func(any) bool { return true })
 		return next, nil
 	}
 	return p.publish(next), nil
@@ -215,7 +216,7 @@ func (s *Store) lookupAll(ctx context.Context, p *partition, m *manifest, first,
 
 // segment returns a segment, from the cache if it is there.
 func (s *Store) segment(ctx context.Context, p *partition, x id) (table, error) {
-	if t, ok := s.cache.get(x); ok {
+	if t, ok := s.cache.Get(x); ok {
 		return t.(table), nil
 	}
 	key := p.segmentKey(x)
@@ -227,7 +228,7 @@ func (s *Store) segment(ctx context.Context, p *partition, x id) (table, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%w: s3: %s: %w", archive.ErrDamaged, s.name(key), err)
 	}
-	s.cache.add(x, t, len(t)*extentMemory)
+	s.remember(x, t, len(t)*extentMemory)
 	return t, nil
 }
 
@@ -327,14 +328,7 @@ func ignoreStale(err error) error {
 // to pass one after the other. It does not grow from try to try: whoever has lost often would wait longest, and those who
 // have just come would overtake it.
 func pause(ctx context.Context, attempt time.Duration) error {
-	t := time.NewTimer(mrand.N(2*min(attempt, pauseMax/2) + time.Millisecond))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, mrand.N(2*min(attempt, pauseMax/2)+time.Millisecond))
 }
 
 // follow brings the tips up to m. Commits of others show in the inline table, as long as it was not folded.

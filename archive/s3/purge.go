@@ -67,7 +67,7 @@ type contextsIn id
 
 // isUntouched reports whether a data object is known to have none of the contexts of x.
 func (s *Store) isUntouched(object id, x *purgeSet) bool {
-	known, ok := s.cache.get(contextsIn(object))
+	known, ok := s.cache.Get(contextsIn(object))
 	return ok && !slices.ContainsFunc(known.([]uint64), func(hash uint64) bool { return x.hashes[hash] })
 }
 
@@ -91,7 +91,7 @@ func (s *Store) scrub(ctx context.Context, object id, x *purgeSet) error {
 		}
 		slices.Sort(found)
 		found = slices.Compact(found)
-		s.cache.add(contextsIn(object), found, 8*len(found))
+		s.remember(contextsIn(object), found, 8*len(found))
 		if !changed {
 			return nil
 		}
@@ -143,7 +143,7 @@ func (s *Store) purgeSegment(ctx context.Context, l leftover, x *purgeSet) error
 		if len(rest) == len(seg) {
 			return nil
 		}
-		s.cache.drop(name)
+		s.cache.Remove(name)
 		if _, err = s.client.replace(ctx, l.key, s.codec.encodeSegment(rest), etag); !errors.Is(err, errLostRace) {
 			return err
 		}

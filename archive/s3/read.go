@@ -111,7 +111,7 @@ type fetched struct {
 // block returns the NDJSON of an extent's block, from the cache if it is there.
 func (s *Store) block(ctx context.Context, m *manifest, e *extent) ([]byte, error) {
 	key := blockKey{e.object, e.off, m.purged}
-	if b, ok := s.cache.get(key); ok {
+	if b, ok := s.cache.Get(key); ok {
 		return b.([]byte), nil
 	}
 	packed, _, err := s.client.get(ctx, e.object.dataKey(), int64(e.off), int64(e.len), "")
@@ -129,7 +129,7 @@ func (s *Store) block(ctx context.Context, m *manifest, e *extent) ([]byte, erro
 	if err != nil {
 		return nil, s.damaged(e, err)
 	}
-	s.cache.add(key, b, cap(b))
+	s.remember(key, b, cap(b))
 	return b, nil
 }
 

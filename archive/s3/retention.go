@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/fastpaca/context-store/internal/sleep"
 )
 
 // The reasons for which a bucket may keep text that a purge has overwritten or deleted.
@@ -63,10 +65,8 @@ func (s *Store) WatchRetention(ctx context.Context, logf func(event string, keyv
 		} else if old := s.retained.Swap(&reasons); len(reasons) > 0 && (old == nil || !slices.Equal(*old, reasons)) {
 			logf("archive_keeps_purged_text", "retention", strings.Join(reasons, ","))
 		}
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

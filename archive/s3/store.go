@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/internal/lru"
 )
 
 const (
@@ -28,7 +29,7 @@ type Store struct {
 	cfg     Config
 	client  *client
 	codec   *codec
-	cache   cache
+	cache   lru.Cache[any, any]
 	parts   [partitions]partition
 	putting chan struct{} // holds a token while nobody puts: one Put at a time, so that partition.tips has one user
 	ready   ready
@@ -53,7 +54,6 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{cfg: cfg, client: c, codec: newCodec(), putting: make(chan struct{}, 1)}
-	s.cache.memory = cfg.Memory
 	s.life, s.end = context.WithCancel(context.Background())
 	s.putting <- struct{}{}
 	for i := range s.parts {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/lru"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -21,38 +22,24 @@ const cacheBytes = 64 << 20
 // packReader reads frames.
 type packReader struct {
 	*Repository
-	cache []cachedPack // the most recently used last
+	cache lru.Cache[string, []byte] // by name
 	// cold takes each context that loadShard has built. If it is nil, they stay in memory.
 	cold state.ColdWriter
 }
 
-type cachedPack struct {
-	name string
-	data []byte
-}
-
 func (p *packReader) frame(ctx context.Context, f *frame) ([]byte, error) {
-	found := cachedPack{name: f.Pack}
-	if i := slices.IndexFunc(p.cache, func(c cachedPack) bool { return c.name == f.Pack }); i >= 0 {
-		found = p.cache[i]
-		p.cache = slices.Delete(p.cache, i, i+1)
-	} else {
+	pack, ok := p.cache.Get(f.Pack)
+	if !ok {
 		var err error
-		if found.data, err = p.getObject(ctx, f.Pack); err != nil {
+		if pack, err = p.getObject(ctx, f.Pack); err != nil {
 			return nil, packError{err}
 		}
-		for i, size := len(p.cache)-1, len(found.data); i >= 0; i-- {
-			if size += len(p.cache[i].data); size > cacheBytes {
-				p.cache = slices.Delete(p.cache, 0, i+1)
-				break
-			}
-		}
+		p.cache.Put(f.Pack, pack, len(pack), cacheBytes)
 	}
-	p.cache = append(p.cache, found)
-	if f.Offset < 0 || f.Size < 0 || f.Size > int64(len(found.data))-f.Offset {
+	if f.Offset < 0 || f.Size < 0 || f.Size > int64(len(pack))-f.Offset {
 		return nil, fmt.Errorf("an index points beyond the end of pack %s", f.Pack)
 	}
-	return p.decoder().DecodeAll(found.data[f.Offset:][:f.Size], nil)
+	return p.decoder().DecodeAll(pack[f.Offset:][:f.Size], nil)
 }
 
 // run reads a run and checks that it holds the messages that the index promises.

@@ -297,16 +297,17 @@ func TestCheckedCacheIsBounded(t *testing.T) {
 			cache.put(active, messages[:100])
 			cache.put(1+rng.Uint64N(500), messages[:1])
 			require.Len(t, cache.get(active), 100)
-			held := 0
-			for _, generation := range []map[uint64][]checkedMessage{cache.newer, cache.older} {
-				for _, list := range generation {
-					held += checkedListBytes + 16*cap(list)
-				}
-			}
-			most = max(most, held)
+			most = max(most, int(cache.lists.Size()))
 		}
 		cache.put(active, messages[:len(messages)/2+1])
-		require.Len(t, cache.get(active), 100, "a list that exceeds a generation is not stored")
+		require.Len(t, cache.get(active), 100, "a list of over half the cache is not stored")
+		held := 0
+		for key := range uint64(501) {
+			if list := cache.get(key); list != nil {
+				held += checkedListBytes + 16*cap(list)
+			}
+		}
+		require.EqualValues(t, held, cache.lists.Size())
 		require.LessOrEqual(t, most, limit)
 		require.Greater(t, most, limit*9/10)
 	}

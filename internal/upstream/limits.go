@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/lru"
 )
 
 // A client remembers the limit that its server states for each model. All conversations and the
@@ -18,8 +20,8 @@ const (
 	// statedLife is the age at which a limit is looked up again, since a server may restart with
 	// another. unstatedLife takes its place if the server has stated none.
 	statedLife, unstatedLife = time.Minute, 10 * time.Minute
-	// Callers choose the names of models. Past modelsMax, any one is forgotten. Past lookUpsMax
-	// lookups in flight, or modelNameMax bytes, a limit stays unknown.
+	// Callers choose the names of models. Past modelsMax, the least recently used is forgotten. Past
+	// lookUpsMax lookups in flight, or modelNameMax bytes, a limit stays unknown.
 	modelsMax, lookUpsMax, modelNameMax = 4096, 32, 512
 	// largerContextBeta gives some of Anthropic's models a larger context than their metadata states.
 	largerContextBeta = "context-1m"
@@ -66,7 +68,7 @@ type limitCache struct {
 	lookUp func(ctx context.Context, model string) statement
 
 	mu       sync.Mutex
-	byModel  map[string]*cachedLimit
+	byModel  lru.Cache[string, *cachedLimit] // each has the size 1
 	inFlight int
 }
 
@@ -117,20 +119,11 @@ func (c *limitCache) get(ctx context.Context, model string, replied bool) Limit 
 
 // entryOf returns the entry of a model, which it may add. The caller holds c.mu.
 func (c *limitCache) entryOf(model string) *cachedLimit {
-	if entry := c.byModel[model]; entry != nil {
-		return entry
+	entry, ok := c.byModel.Get(model)
+	if !ok {
+		entry = &cachedLimit{waitLeft: limitWait}
+		c.byModel.Put(model, entry, 1, modelsMax)
 	}
-	if c.byModel == nil {
-		c.byModel = map[string]*cachedLimit{}
-	}
-	for other := range c.byModel {
-		if len(c.byModel) < modelsMax {
-			break
-		}
-		delete(c.byModel, other)
-	}
-	entry := &cachedLimit{waitLeft: limitWait}
-	c.byModel[model] = entry
 	return entry
 }
 

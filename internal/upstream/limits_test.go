@@ -104,7 +104,7 @@ func TestNamesOfModelsAreBounded(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		require.EqualValues(t, lookUpsMax, calls.Load())
-		require.Len(t, cache.byModel, modelsMax)
+		require.EqualValues(t, modelsMax, cache.byModel.Size())
 	})
 }
 

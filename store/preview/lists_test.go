@@ -20,6 +20,7 @@ func TestListsAreBounded(t *testing.T) {
 		hold("kept", "replaced")
 		require.Nil(t, lists.find("replaced"))
 		require.NotNil(t, lists.find("oldest"), "the next step of a run needs no further room")
+		require.NotNil(t, lists.find("kept"))
 
 		time.Sleep(holdTime / 2)
 		hold("newest", "")

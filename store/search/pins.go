@@ -2,7 +2,6 @@ package search
 
 import (
 	"crypto/sha256"
-	"sync"
 
 	"github.com/zeebo/xxh3"
 
@@ -17,7 +16,7 @@ import (
 // which is how removed and purged ones disappear.
 
 // recallPinBytes bounds the memory for pins. At 50 quoted messages each, it holds those of the
-// 5,000 most recently read contexts or more. A small node scales it.
+// 10,000 most recently read contexts or more. A small node scales it.
 const recallPinBytes = 48 << 20
 
 // pinKey is a hash of a context's id, the leader's term, and the parameters and rights of a recall.
@@ -63,40 +62,10 @@ func (p *recallPin) record(v *state.View, served xxh3.Uint128, differs bool) {
 }
 
 func (p *recallPin) bytes() int {
-	const pinBytes, messageBytes, termBytes = 240, 48, 8
+	const pinBytes, messageBytes, termBytes = 280, 48, 8
 	n := pinBytes + termBytes*len(p.terms)
 	for _, m := range p.selected {
 		n += messageBytes + len(m.context)
 	}
 	return n
-}
-
-// recallPins holds the most recently used pins, in two generations. The zero value is ready.
-type recallPins struct {
-	mu           sync.Mutex
-	newer, older map[pinKey]recallPin
-	bytes        int // of newer
-}
-
-func (p *recallPins) get(key pinKey) (pin recallPin, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if pin, ok = p.newer[key]; !ok {
-		pin, ok = p.older[key]
-	}
-	return pin, ok
-}
-
-// put stores a pin, and keeps about limit bytes of them.
-func (p *recallPins) put(key pinKey, pin recallPin, limit int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.newer == nil || int64(p.bytes) > limit/2 {
-		p.newer, p.older, p.bytes = map[pinKey]recallPin{}, p.newer, 0
-	}
-	if old, ok := p.newer[key]; ok {
-		p.bytes -= old.bytes()
-	}
-	p.newer[key] = pin
-	p.bytes += pin.bytes()
 }

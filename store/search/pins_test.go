@@ -7,16 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPinsAreBounded(t *testing.T) {
-	var pins recallPins
-	pin := recallPin{selected: []pinnedMessage{{context: strings.Repeat("c", 1<<20)}}}
-	for i := range 200 {
-		pins.put(pinKey{byte(i)}, pin, recallPinBytes)
-		pins.put(pinKey{255}, pin, recallPinBytes)
-		require.LessOrEqual(t, (len(pins.newer)+len(pins.older))*pin.bytes(), recallPinBytes+2*pin.bytes())
+func TestPinsCountTheIDsThatTheyHold(t *testing.T) {
+	pin := recallPin{selected: make([]pinnedMessage, 50)}
+	withoutIDs := pin.bytes()
+	for i := range pin.selected {
+		pin.selected[i].context = strings.Repeat("c", 36)
 	}
-	for key, want := range map[byte]bool{0: false, 180: true, 255: true} {
-		_, ok := pins.get(pinKey{key})
-		require.Equal(t, want, ok, key)
-	}
+	require.Equal(t, withoutIDs+50*36, pin.bytes())
+	require.GreaterOrEqual(t, recallPinBytes/pin.bytes(), 10_000)
 }
