@@ -113,7 +113,7 @@ func (n *Node) takeCensus(m *member) (*census, error) {
 	}
 	for _, id := range reached {
 		if !c.isUp(id) {
-			return nil, fmt.Errorf("node %s is up, but %s does not reach it; retry, or ask another node", appendNode(nil, pm, id), n.self.Name)
+			return nil, fmt.Errorf("node %q is up, but %s does not reach it; retry, or ask another node", *nodeName(pm, id), n.self.Name)
 		}
 	}
 	return c, nil

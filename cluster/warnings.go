@@ -44,15 +44,3 @@ func (n *Node) askWarnings(m *member, pm *place.Map) map[uint64][]string {
 	})
 	return all
 }
-
-// appendTroubles appends the optional fields rejected and warnings of a node to its status.
-func appendTroubles(dst []byte, rejection peer.Rejection, warnings []string) []byte {
-	if rejection.Reason != "" {
-		dst = appendName(append(dst, `,"rejected":`...), rejection.Reason)
-	}
-	if len(warnings) > 0 {
-		list, _ := json.Marshal(warnings) // strings do not fail
-		dst = append(append(dst, `,"warnings":`...), list...)
-	}
-	return dst
-}
