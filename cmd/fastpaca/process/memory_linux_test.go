@@ -29,6 +29,14 @@ func TestMemoryOfControlGroups(t *testing.T) {
 	})
 	f(1000, unit, map[string]string{"system.slice/fastpaca.service/memory.max": "2000\n"})
 
+	// MemoryHigh= counts like MemoryMax=, also in a parent. The lower one wins.
+	const service = "system.slice/fastpaca.service/"
+	f(200, unit, map[string]string{service + "memory.max": "max\n", service + "memory.high": "200\n"})
+	f(200, unit, map[string]string{service + "memory.max": "400\n", "system.slice/memory.high": "200\n"})
+	f(400, unit, map[string]string{service + "memory.max": "400\n", service + "memory.high": "max\n"})
+	f(400, unit, map[string]string{service + "memory.max": "400\n", service + "memory.high": "500\n"})
+	f(200, "0::/\n", map[string]string{"memory.max": "500\n", "memory.high": "200\n"})
+
 	// A container sees its own group as the root, whatever its path is called outside.
 	f(500, "0::/\n", map[string]string{"memory.max": "500\n"})
 	f(500, "0::/../../docker/1f\n", map[string]string{"memory.max": "500\n"})
