@@ -37,7 +37,6 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/internal/utf"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -185,14 +184,14 @@ type reader struct {
 
 // Read reads the conversations in src.
 func Read(src io.Reader, opt Options, h Handler) (Summary, error) {
-	in, err := decoded(src)
-	if err != nil {
-		return Summary{}, err
-	}
+	// Excel and PowerShell write UTF-16 with a byte-order mark. Other text passes unchanged, since a
+	// UTF-8 decoder would replace the letters of Latin-1 with U+FFFD instead of failing.
+	in := bufio.NewReaderSize(transform.NewReader(src, unicode.BOMOverride(transform.Nop)), sniffBytes)
 	r := &reader{opt: opt, h: h, names: map[string]string{}, columns: columnNames(opt.Columns), used: map[Column]bool{}}
 	r.rows.byKey = map[groupKey]*group{}
 	defer r.rows.texts.close()
 	head, peekErr := in.Peek(sniffBytes) // an error of src comes again
+	var err error
 	switch first := bytes.TrimSpace(head); {
 	case len(first) == 0 && peekErr == io.EOF:
 		return r.summary, ErrEmpty
@@ -207,24 +206,6 @@ func Read(src io.Reader, opt Options, h Handler) (Summary, error) {
 		err = r.emitTable()
 	}
 	return r.summary, err
-}
-
-// decoded returns src as UTF-8 without a byte-order mark. Excel and PowerShell write UTF-16.
-func decoded(src io.Reader) (*bufio.Reader, error) {
-	in := bufio.NewReaderSize(src, sniffBytes)
-	head, _ := in.Peek(4)
-	switch utf.Wide(head) {
-	case "UTF-32":
-		return nil, errors.New("the file is UTF-32 text or binary; convert it to UTF-8")
-	case "UTF-16":
-		order := unicode.LittleEndian
-		if head[0] == 0 {
-			order = unicode.BigEndian
-		}
-		return bufio.NewReaderSize(transform.NewReader(in, unicode.UTF16(order, unicode.UseBOM).NewDecoder()), sniffBytes), nil
-	}
-	_, _ = in.Discard(len(head) - len(utf.CutMark(head))) // they are in the buffer
-	return in, nil
 }
 
 func (r *reader) problem(at Position, err error) error {
