@@ -67,7 +67,7 @@ type Cluster struct {
 	ClusterID   string `json:"cluster_id"`
 	Coordinator string `json:"coordinator"` // empty: there is none now
 	MapVersion  int64  `json:"map_version"`
-	Rules       *Rules `json:"rules"` // nil: the node is older than them
+	Rules       *Rules `json:"rules"`
 	// CanLose is the largest failure that every shard would survive now: "zone", "node" or "nothing".
 	CanLose string `json:"can_lose,omitempty"`
 	// Standby is why the store waits for its promotion: "restored", "archive_ahead" or "requested".

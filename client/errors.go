@@ -37,6 +37,7 @@ const (
 	ErrTooLarge        Code = "payload_too_large"      // the request is larger than the store takes
 	ErrUnavailable     Code = "unavailable"            // no node could answer in time
 	ErrStorageFull     Code = "storage_full"           // no room for writes; reads still work
+	ErrServerTooOld    Code = "server_too_old"         // the server is of an earlier release than the client
 )
 
 // Error is the code as text, which makes a Code an error to compare with.

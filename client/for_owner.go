@@ -35,7 +35,7 @@ type actingFor struct {
 
 // ForOwner returns a client for which the store has only the conversations of one user.
 // A new conversation gets the owner as metadata, and another user's fails with [ErrNotFound].
-// If a value is missing, every call fails. All nodes need Fastpaca 0.12.0.
+// If a value is missing, every call fails.
 //
 // It shares the connections, caches and limits of c, so make one for each request. A further
 // ForOwner adds fields, and cannot change one.
@@ -79,6 +79,6 @@ func (c *Client) requireChecked(node string, resp *http.Response) error {
 		return nil
 	}
 	// The response's own status could pass for a missing conversation, or for a reason to retry.
-	return &Error{Status: http.StatusNotImplemented, Message: node + " did not check the owner; ForOwner needs Fastpaca 0.12.0 " +
-		"or later on all nodes, and proxies that pass " + ownerHeader + " and " + checkedHeader + " on"}
+	return &Error{Status: http.StatusNotImplemented, Message: node + " did not check the owner; upgrade the server, " +
+		"and let proxies pass " + ownerHeader + " and " + checkedHeader + " on"}
 }

@@ -25,10 +25,10 @@ func TestForOwnerNeedsTheConfirmation(t *testing.T) {
 		chat := (&Client{Addr: older.URL}).ForOwner(map[string]any{"user": "ann"}).Conversation("c")
 		info, err := chat.Info(t.Context())
 		require.Nil(t, info)
-		require.ErrorContains(t, err, "0.12.0")
+		require.ErrorContains(t, err, "did not check the owner")
 		require.NotErrorIs(t, err, ErrNotFound)
 		for _, err = range chat.Events(t.Context(), nil) {
-			require.ErrorContains(t, err, "0.12.0")
+			require.ErrorContains(t, err, "did not check the owner")
 		}
 		require.EqualValues(t, 3, requests.Load())
 	}

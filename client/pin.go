@@ -6,12 +6,11 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 )
 
 // pin ties the writes of a Conversation to the one whose owner it has checked. A reply takes long,
 // and meanwhile the conversation may be purged and its id go to another user. So each write names the
-// incarnation. An older server ignores that precondition on some routes, or names no incarnation.
+// incarnation.
 type pin struct {
 	incarnation string
 	// owner is the one that was checked. A later conversation with the id is written too, unless it
@@ -28,7 +27,7 @@ type described struct {
 // describe sends a request that returns the conversation.
 func (c *Conversation) describe(ctx context.Context, r Request, withIncarnation bool) (*described, error) {
 	if withIncarnation {
-		r = r.withOptional("incarnation", "true")
+		r = r.withParameter("incarnation", "true")
 	}
 	d := &described{}
 	if err := c.client.call(ctx, r, d, "last_seq"); err != nil {
@@ -52,14 +51,14 @@ func (c *Conversation) callPinned(ctx context.Context, r Request, out any, field
 	if pinned == nil {
 		return c.client.call(ctx, r, out, fields...)
 	}
-	err := c.client.call(ctx, r.withOptional("if_incarnation", pinned.incarnation), out, fields...)
+	err := c.client.call(ctx, r.withParameter("if_incarnation", pinned.incarnation), out, fields...)
 	if !errors.Is(err, ErrNotFound) {
 		return err
 	}
 
 	successor, readErr := c.describe(ctx, Request{Path: c.path()}, true)
 	isMissing := errors.Is(readErr, ErrNotFound)
-	creates := r.Method == http.MethodPut && r.Path == c.path()
+	creates := r.Query.Has("create") || r.Method == http.MethodPut && r.Path == c.path()
 	switch {
 	case isMissing && creates:
 		c.pin.Store(nil)
@@ -72,17 +71,16 @@ func (c *Conversation) callPinned(ctx context.Context, r Request, out any, field
 		return notOwned()
 	}
 	c.pinTo(successor, pinned.owner)
-	return c.client.call(ctx, r.withOptional("if_incarnation", successor.Incarnation), out, fields...)
+	return c.client.call(ctx, r.withParameter("if_incarnation", successor.Incarnation), out, fields...)
 }
 
-// withOptional returns r with a parameter that an older server may ignore. An empty value adds none.
-func (r *Request) withOptional(name, value string) Request {
+// withParameter returns r with one more parameter. An empty value adds none.
+func (r *Request) withParameter(name, value string) Request {
 	with := *r
 	if value == "" {
 		return with
 	}
 	with.Query = url.Values{name: {value}}
 	maps.Copy(with.Query, r.Query)
-	with.optional = append(slices.Clone(r.optional), name)
 	return with
 }

@@ -3,8 +3,10 @@ package client
 import (
 	"bytes"
 	"log/slog"
+	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,4 +44,33 @@ func TestGetOrCreateNeverUpdates(t *testing.T) {
 		}
 		require.Equal(t, want, strings.Join(sent, " "))
 	}
+}
+
+func TestServerThatIgnoresAParameterIsTooOld(t *testing.T) {
+	ignoring := func(name string) *Client {
+		c, _ := mock(t, says(200, `{"seq":1,"hits":[],"contexts":[],"messages":[]}`, "X-Fastpaca-Ignored", name))
+		c.Logger = slog.New(slog.DiscardHandler)
+		return c
+	}
+	ctx := t.Context()
+	_, err := ignoring("per_context").Search(ctx, "kuber*", &SearchOptions{PerContext: 1})
+	require.ErrorIs(t, err, ErrServerTooOld)
+	_, err = ignoring("updated_before").ConversationsPage(ctx, &ListOptions{UpdatedBefore: time.Now()})
+	require.ErrorIs(t, err, ErrServerTooOld)
+	_, _, err = ignoring("window").Conversation("a").Turn(ctx, User("x"), nil, nil)
+	require.ErrorIs(t, err, ErrServerTooOld)
+
+	_, err = ignoring("format").Conversation("a").Page(ctx, &HistoryOptions{Format: "openai"})
+	require.NoError(t, err, "a current server ignores it for a token with the scope view")
+	err = ignoring("limt").Do(ctx, Request{Path: contextsPath, Query: url.Values{"limt": {"1"}}}, nil)
+	require.NoError(t, err, "the application's own parameter may be a typo")
+}
+
+func TestWriteCreatesInOneRequest(t *testing.T) {
+	c, requests := mock(t, says(201, appended))
+	_, err := c.Conversation("a").Append(t.Context(), User("x"), &WriteOptions{Create: &Settings{TokenBudget: 500}})
+	require.NoError(t, err)
+	require.Len(t, *requests, 1)
+	require.Equal(t, "create=true", (*requests)[0].query)
+	require.Contains(t, (*requests)[0].body, `"context":{"token_budget":500}`)
 }

@@ -255,12 +255,7 @@ test('without a budget the model gets everything', async () => {
   assert.deepEqual(inputs, ['PASTE OK go']);
 });
 
-test('an older server is named as the cause', async () => {
-  const { ask } = await setUp({ fetch: (url, init) => fetch(String(url).replace('/preview', '/unknown'), init) });
-  await assert.rejects(ask('go'), /upgrade the server/);
-});
-
-test('with an older server, a step that cannot fit fails the run', async () => {
+test('a step that the server cannot shorten fails the run', async () => {
   const { ask } = await setUp({ steps: 1, budgetTokens: 150, fetch: (url, init) => fetch(url.replace('&shorten_results=true', ''), init) });
   await assert.rejects(ask('go'), /max_tool_result_tokens/);
 });
@@ -317,18 +312,16 @@ for (const [name, later, input] of [['at the end', [], 'go'], ['before a stored 
   });
 }
 
-test('calls without a result: parallel, foreign, without a question, and on an older server', async () => {
+test('calls without a result: parallel, foreign, and without a question', async () => {
   const foreign = { role: 'assistant', content: 'Wait.', tool_calls: [{ id: 'f', type: 'function', function: { name: 'refund', arguments: '{}' } }] };
   const sibling = [{ ...refund, callId: 'done' }, { type: 'function_call_result', callId: 'done', name: 'refund', status: 'completed', output: 'OK' }];
-  const older = (url, init) => fetch(url.replace('&open_calls=keep', ''), init);
-  for (const { own = [refund], others, input = 'go', want, ...options } of [
+  for (const { own = [refund], others, input = 'go', want } of [
     { own: [refund, ...sibling], want: 'TASK call call OK (No go' },
     { own: [], others: [foreign], want: 'TASK Wait. call (No go' },
     { own: [], others: [foreign, user('Well?')], want: 'TASK Wait. call (No Well? go' },
     { input: [], want: 'TASK' },
-    { fetch: older, want: 'TASK go' },
   ]) {
-    const { ask, inputs, chat, stored } = await setUp({ history: [user('TASK'), ...own], ...options });
+    const { ask, inputs, chat, stored } = await setUp({ history: [user('TASK'), ...own] });
     if (others) await chat.append(others);
     const { length } = await stored();
     await ask(input);

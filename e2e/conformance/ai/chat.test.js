@@ -23,39 +23,36 @@ test('a conversation', async () => {
   assert.equal(calls[1].length, 3, 'the model sees the conversation');
 });
 
-for (const older of [false, true]) {
-  test(`a question and its window take ${older ? 'two requests on an older server' : 'one request'}`, async () => {
-    const id = `requests-${older}`;
-    const requests = [];
-    const warnings = [];
-    const watched = createClient({
-      baseUrl: process.env.FASTPACA_URLS ?? process.env.FASTPACA_URL,
-      onWarning: warning => warnings.push(warning),
-      fetch(url, init) {
-        const target = new URL(url);
-        if (older) target.searchParams.delete('window');
-        if (!target.pathname.includes('/drafts/')) requests.push(target);
-        return fetch(target, init);
-      },
-    });
-    let beforeModel;
-    const { handle, calls } = backEnd(call => {
-      beforeModel = [...requests];
-      return echo(call);
-    }, { client: watched });
-    const page = new Page(id, handle);
-    await page.sendMessage({ text: 'Hello.' });
-    await client.conversation(id).append({ id: 'other', role: 'assistant', parts: [{ type: 'text', text: 'From elsewhere.' }] });
-    requests.length = 0;
-    await page.sendMessage({ text: 'Again.' });
-    // A set, because a cluster may make the client retry.
-    const routes = new Set(beforeModel.map(({ pathname }) => pathname.split('/').at(-1)));
-    assert.deepEqual([...routes], older ? ['upsert', 'context'] : ['upsert']);
-    assert.ok(beforeModel.at(-1).searchParams.get('since'));
-    assert.match(JSON.stringify(calls[1]), /Hello.*You said.*From elsewhere.*Again/);
-    assert.deepEqual(warnings, []);
+test('a question and its window take one request', async () => {
+  const id = 'requests';
+  const requests = [];
+  const warnings = [];
+  const watched = createClient({
+    baseUrl: process.env.FASTPACA_URLS ?? process.env.FASTPACA_URL,
+    onWarning: warning => warnings.push(warning),
+    fetch(url, init) {
+      const target = new URL(url);
+      if (!target.pathname.includes('/drafts/')) requests.push(target);
+      return fetch(target, init);
+    },
   });
-}
+  let beforeModel;
+  const { handle, calls } = backEnd(call => {
+    beforeModel = [...requests];
+    return echo(call);
+  }, { client: watched });
+  const page = new Page(id, handle);
+  await page.sendMessage({ text: 'Hello.' });
+  await client.conversation(id).append({ id: 'other', role: 'assistant', parts: [{ type: 'text', text: 'From elsewhere.' }] });
+  requests.length = 0;
+  await page.sendMessage({ text: 'Again.' });
+  // A set, because a cluster may make the client retry.
+  const routes = new Set(beforeModel.map(({ pathname }) => pathname.split('/').at(-1)));
+  assert.deepEqual([...routes], ['upsert']);
+  assert.ok(beforeModel.at(-1).searchParams.get('since'));
+  assert.match(JSON.stringify(calls[1]), /Hello.*You said.*From elsewhere.*Again/);
+  assert.deepEqual(warnings, []);
+});
 
 test('tools that run in the back end', async () => {
   const tools = { stock: tool({ inputSchema: z.object({ sku: z.string() }), execute: async () => ({ pieces: 17 }) }) };

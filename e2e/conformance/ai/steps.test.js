@@ -117,9 +117,9 @@ test('toModelOutput gets whole results, also of earlier turns', async () => {
   for (const prompt of calls.slice(1)) assert.match(prompt[2].content[0].output.value, /^<<1>> SECRET.*tokens omitted/s);
 });
 
-test('with an older server, a step that cannot fit is stored, and its error names the remedy', async () => {
-  const older = watched((url, init) => fetch(url.replace('&shorten_results=true', ''), init));
-  const { handle, calls, errors } = backEnd(reads(1), { client: older, tools, budgetTokens: 200 });
+test('a step that the server cannot shorten is stored, and its error names the remedy', async () => {
+  const unshortened = watched((url, init) => fetch(url.replace('&shorten_results=true', ''), init));
+  const { handle, calls, errors } = backEnd(reads(1), { client: unshortened, tools, budgetTokens: 200 });
   const page = new Page('too-large', handle);
   await page.sendMessage({ text: 'Read.' });
   assert.deepEqual([page.status, calls.length], ['error', 1]);
@@ -248,15 +248,6 @@ test('an approved tool whose writer seems dead does not run again', async () => 
   await first;
   assert.deepEqual([runs.length, calls.length, await stored('dead')], [1, 2, ['<<task>>', 'Done.']]);
   assert.match(JSON.stringify(calls[1]), /may or may not have taken effect/);
-});
-
-test('a server without steps stores the whole reply, and the adapter says so', async () => {
-  const warnings = [];
-  const older = watched((url, init) => fetch(url.replace('/steps', '/no-such-route'), init), { onWarning: warning => warnings.push(warning) });
-  const { handle, runs, request } = await approved('older', { client: older });
-  await post(handle, request);
-  assert.deepEqual([runs.length, await stored('older')], [1, ['<<task>>', 'Done.']]);
-  assert.match(warnings.join(), /need a server with/);
 });
 
 test('an owner needs one value, and may have null beside it', async () => {

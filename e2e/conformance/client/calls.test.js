@@ -171,13 +171,21 @@ test('a search takes a prefix, a period and a limit for each conversation', asyn
   assert.deepEqual(await ids('kuber*', { before: '2020-01-01' }), []);
 });
 
-test('a search fails if an older server would find other hits', async () => {
-  for (const respond of [
-    () => Response.json({ error: 'invalid_query', message: 'unknown parameter "per_context"; supported: q' }, { status: 400 }),
-    () => Response.json({ hits: [] }, { headers: { 'X-Fastpaca-Ignored': 'per_context' } }),
-  ]) {
-    const older = createClient({ baseUrl, fetch: async url => (url.includes('per_context') ? respond() : Response.json({ hits: [] })) });
-    await assert.rejects(older.search('kuber*'), /upgrade the server/);
-    assert.deepEqual((await older.search('2*3')).hits, []);
-  }
+test('a server that ignores a parameter of a method is too old', async () => {
+  const body = { hits: [], contexts: [], next_cursor: null, messages: [], seq: 1 };
+  const warnings = [];
+  const ignoring = name => createClient({
+    baseUrl,
+    onWarning: text => warnings.push(text),
+    fetch: async () => Response.json(body, { headers: { 'X-Fastpaca-Ignored': name } }),
+  });
+  const tooOld = { code: 'server_too_old', message: /upgrade the server/ };
+  await assert.rejects(ignoring('per_context').search('kuber*', { perContext: 1 }), tooOld);
+  await assert.rejects(ignoring('updated_before').contexts({ updatedBefore: new Date() }).next(), tooOld);
+  await assert.rejects(ignoring('window').conversation('c').turn({ role: 'user', content: 'Hi' }), tooOld);
+  await assert.rejects(ignoring('open_calls').conversation('c').window({ openCalls: 'keep' }), tooOld);
+  assert.deepEqual(warnings, []);
+  // A current server ignores this for a token with the scope view.
+  await ignoring('format').conversation('c').page({ view: 'live', format: 'openai' });
+  assert.match(warnings.join(), /ignored "format"/);
 });

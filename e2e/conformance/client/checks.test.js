@@ -21,7 +21,7 @@ const DESTRUCTIVE = /^(delete|purge(?!Receipt)|revoke|drain|promote|compact|rewr
 
 test('the table has every method', () => {
   // These are private, or have no options.
-  const others = `constructor infoOrCreate sendAppend call save guarded
+  const others = `constructor infoOrCreate call save guarded
     stopped write close path length flush clearTimers sendNew send schedule sendAll piece recover`.split(/\s+/);
   for (const [kind, { prototype }] of Object.entries({ client: FastpacaClient, chat: Context, draft: Draft })) {
     const methods = Object.getOwnPropertyNames(prototype).filter(name => !others.includes(name));

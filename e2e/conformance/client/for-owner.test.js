@@ -273,7 +273,7 @@ test('a response without the confirmation is an error', async () => {
     const client = createClient({ baseUrl, fetch: older }).forOwner(ANN);
     const calls = [() => client.conversation('c').window(), () => all(client.events()), () => loadChat('c', { client }), () => client.open('GET', '/contexts')];
     for (const call of calls) {
-      await assert.rejects(call, error => error.message.includes('0.12.0') && !JSON.stringify([error.message, error.details]).includes('SECRET'));
+      await assert.rejects(call, error => error.message.includes('did not check the owner') && !JSON.stringify([error.message, error.details]).includes('SECRET'));
     }
     assert.equal(requests, calls.length);
   }

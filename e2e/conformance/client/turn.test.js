@@ -52,20 +52,17 @@ test('a failed window says that the append succeeded', async () => {
   assert.deepEqual([conflict.code, conflict.appended], ['conflict', undefined]);
 });
 
-test('a turn falls back to two requests on an older server, without a warning', async () => {
-  async function older(url, init) {
-    const target = new URL(url);
-    const unknown = init.method === 'POST' ? ['window', 'format', 'since'] : ['since'];
-    for (const name of unknown) target.searchParams.delete(name);
-    const response = await fetch(target, init);
-    return new Response(await response.text(), { status: response.status, headers: { 'X-Fastpaca-Ignored': unknown.join(', ') } });
+test('a write creates a chat with its settings in one request', async () => {
+  for (const method of ['append', 'turn']) {
+    const warnings = [];
+    const { client, requests } = watched({ onWarning: warning => warnings.push(warning) });
+    const chat = client.conversation(crypto.randomUUID());
+    await chat[method](say('One'), { create: true, context: { budget: 500, metadata: { title: 'First' } } });
+    await chat[method](say('Two'), { create: true, context: { budget: 900, metadata: { title: 'Second' } } });
+    assert.deepEqual([requests.length, warnings], [2, []]);
+    const info = await chat.info();
+    assert.deepEqual([info.token_budget, info.metadata, info.last_seq], [500, { title: 'First' }, 2]);
   }
-  const warnings = [];
-  const { client, requests } = watched({ onWarning: warning => warnings.push(warning) }, older);
-  const chat = client.conversation(crypto.randomUUID());
-  await chat.turn(say('One'), { create: true, format: 'openai' });
-  const { messages } = await chat.turn({ role: 'assistant', content: 'Two' }, { format: 'openai' });
-  assert.deepEqual([messages.map(({ content }) => content), requests.length, warnings], [['One', 'Two'], 4, []]);
 });
 
 test('the cache is bounded, and forgets what was purged', async () => {

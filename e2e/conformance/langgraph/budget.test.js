@@ -132,8 +132,8 @@ test('a step that cannot fit is shortened only with agentOptions, and else gets 
     const through = ({ wrapModelCall }) => wrapModelCall({ messages, state: { messages }, runtime: newThread() }, request => request.messages);
     assert.match((await through(saver.agentOptions().middleware[0])).at(-1).content, /^word.{100,500}tokens omitted.{100,500}$/s);
     assert.deepEqual(warnings, []);
-    const older = new FastpacaSaver({ baseUrl, serde, budgetTokens: 200, fetch: (url, init) => fetch(url.replace('&shorten_results=true', ''), init) });
-    await assert.rejects(through(older.agentOptions().middleware[0]), /max_tool_result_tokens/);
+    const unshortened = new FastpacaSaver({ baseUrl, serde, budgetTokens: 200, fetch: (url, init) => fetch(url.replace('&shorten_results=true', ''), init) });
+    await assert.rejects(through(unshortened.agentOptions().middleware[0]), /max_tool_result_tokens/);
     const { llmInputMessages } = await saver.preModelHook()({ messages }, newThread());
     for (const window of [llmInputMessages, await saver.window(messages, newThread()), await through(saver.middleware())]) {
       assert.deepEqual(texts(window), texts(messages));

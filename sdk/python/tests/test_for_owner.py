@@ -218,7 +218,7 @@ class ForOwner(Case):
                     self.assertRaises(FastpacaError) as caught,
                 ):
                     call(client.for_owner(ANN).context("c"))
-                self.assertIn("0.12.0", str(caught.exception))
+                self.assertIn("did not check the owner", str(caught.exception))
                 self.assertNotIn("SECRET", f"{caught.exception} {caught.exception.details}")
                 self.assertEqual(len(older.requests), 2)
 

@@ -193,13 +193,3 @@ class Thinking(unittest.TestCase):
             calls = len(self.talk().prompts)
         paths = [one.args[1].path for one in call.call_args_list]
         self.assertEqual(sum("/context?" in one or "window=true" in one for one in paths), calls)
-
-    def test_a_server_that_names_no_thinking(self):
-        call = Transport.call
-
-        def older(transport, request, *args):
-            path = request.path.replace("stale_thinking=true", "stale_thinking=false")
-            return call(transport, request._replace(path=path), *args)
-
-        with mock.patch.object(Transport, "call", older):
-            self.check()

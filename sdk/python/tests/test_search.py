@@ -5,9 +5,9 @@ import uuid
 from datetime import date, datetime, timezone
 from typing import Any
 
-from stage import URLS, Scripted, hello
+from stage import URLS
 
-from fastpaca import Client, FastpacaError
+from fastpaca import Client
 
 
 class Search(unittest.TestCase):
@@ -24,12 +24,3 @@ class Search(unittest.TestCase):
             self.assertEqual(ids(query="kuber*", per_context=1), ["b"])
             self.assertEqual(ids(after=datetime(2020, 1, 1, tzinfo=timezone.utc)), ["b", "a"])
             self.assertEqual(ids(query="kuber*", before=date(2020, 1, 1)), [])
-
-    def test_older_server(self) -> None:
-        error = {"error": "invalid_query", "message": 'unknown parameter "per_context"; supported'}
-        for response in (
-            hello(error, "400 Bad Request"),
-            hello({"hits": []}, "200 OK", "X-Fastpaca-Ignored: x, per_context"),
-        ):
-            with Scripted(response) as server, Client(server.address) as client:
-                self.assertRaisesRegex(FastpacaError, "upgrade the server", client.search, "kuber*")

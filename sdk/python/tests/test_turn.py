@@ -3,7 +3,6 @@
 import asyncio
 import unittest
 import uuid
-import warnings
 from unittest import mock
 
 from stage import URLS, Scripted, hello
@@ -63,14 +62,17 @@ class Turns(unittest.TestCase):
             self.chat.turn(user("never"), budget_token=1)
         self.assertEqual(self.chat.info()["version"], 1)
 
-    def test_older_server(self):
-        ignored = "X-Fastpaca-Ignored: window, format, since"
-        appended = hello({"results": [], "version": 1}, "201 Created", ignored)
-        read = hello({"version": 1, "messages": [user("x")]}, "200 OK", "X-Fastpaca-Ignored: since")
-        with Scripted(appended, read) as server, warnings.catch_warnings():
-            warnings.simplefilter("error")
-            chat = self.enter(Client(server.address)).context("a")
-            self.assertEqual(chat.turn(user("x"), format="openai")["messages"], [user("x")])
+    def test_server_that_ignores_a_parameter_is_too_old(self):
+        body = {"results": [], "hits": [], "contexts": [], "next_cursor": None, "version": 1}
+        for name, call in {
+            "window": lambda client: client.context("a").turn(user("x")),
+            "per_context": lambda client: client.search("kuber*", per_context=1),
+            "updated_before": lambda client: list(client.contexts(updated_before="2026-01-24")),
+        }.items():
+            response = hello(body, "200 OK", f"X-Fastpaca-Ignored: {name}")
+            with Scripted(response) as server, self.assertRaises(FastpacaError) as failed:
+                call(self.enter(Client(server.address)))
+            self.assertEqual(failed.exception.code, "server_too_old")
 
     def test_kept_messages_come_from_the_cache(self):
         with Scripted(window("one"), window("two", kept=1), window("x", kept=3)) as server:

@@ -107,7 +107,7 @@ async function chatOf(method: string, id: string, options: ChatOptions, { active
   return new Chat(client, context);
 }
 
-/** Ties a run to its chat if no request has named that: the question has created it for an owner, or the server is older. */
+/** Ties a run to its chat if no request has named that: the question has created it for an owner. */
 async function ensurePinned({ client, context }: Chat, options: ChatOptions): Promise<void> {
   if (isPinned(context)) return;
   const ownership = ownershipOf('answerChat', client, options);

@@ -185,8 +185,7 @@ export class Draft {
         const answer = await this.call('POST', this.path(), options, ['offset']);
         this.offset = answer.offset;
         this.sent = end;
-        // An older server does not say whether the draft is followed.
-        this.pauseMs = answer.followed === false ? BEAT_MS : FOLLOWED_MS;
+        this.pauseMs = answer.followed ? FOLLOWED_MS : BEAT_MS;
         if (end === 0) this.pauseMs = 0; // the first piece goes at once
       } catch (error) {
         this.pauseMs = BEAT_MS;

@@ -6,6 +6,8 @@ export type ErrorCode =
   | components['schemas']['Error']['error']
   /** No node answered in time. */
   | 'no_answer'
+  /** The server is of an earlier release than this client. */
+  | 'server_too_old'
   /** The answer is not from a Fastpaca server, but from a proxy, for example. */
   | 'unexpected_answer';
 

@@ -22,9 +22,7 @@ export function withOwnerHeader(headers: Record<string, string>, owner: string):
 export function requireChecked(call: string, { status, headers }: Response): void {
   const isRedirect = status === 0 || (status >= 300 && status < 400);
   if (isRedirect || status >= 500 || EARLY_STATUSES.includes(status) || headers.get(CHECKED_HEADER) === 'true') return;
-  const message =
-    `${call}: the server did not check the owner; forOwner() needs Fastpaca 0.12.0 or later on all nodes, ` +
-    `and proxies that pass ${OWNER_HEADER} and ${CHECKED_HEADER} on: 501 Not Implemented`;
+  const message = `${call}: the server did not check the owner; upgrade the server, and let proxies pass ${OWNER_HEADER} and ${CHECKED_HEADER} on: 501 Not Implemented`;
   // The response's own status could pass for a missing conversation, or for a reason to retry.
   throw new FastpacaError(message, { status: 501, code: 'unexpected_answer' });
 }

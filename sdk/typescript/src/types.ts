@@ -103,9 +103,9 @@ export interface ContextWindow<Message = any> {
   open_calls?: Schemas['OpenCall'][];
   /** The seqs of the questions whose replies were cut. Only with a `format` do the messages have a note after each. */
   omitted_replies?: number[];
-  /** With `staleThinking`: the ranges of seqs whose signed thinking Claude would reject. An older server sends none. */
+  /** With `staleThinking`: the ranges of seqs whose signed thinking Claude would reject. */
   stale_thinking?: number[][];
-  /** With `record`: pass it to the `append` of the reply. An older server sends none. */
+  /** With `record`: pass it to the `append` of the reply. */
   record?: TurnRecord;
   /** With `recallTokens`: the earlier messages that the window quotes. */
   recalled?: Schemas['Window']['recalled'];

@@ -191,7 +191,7 @@ class AsyncDraft:
         self._offset = state["offset"]
         if self._offset == 0:
             self._pause = 0  # the first piece goes at once
-        elif state.get("followed", True):  # an older server does not say
+        elif state.get("followed"):
             self._pause = FOLLOWED
         else:
             self._pause = BEAT

@@ -45,29 +45,25 @@ async def convert_foreign(
 ) -> list[list[Message]]:
     """Returns for each stored message what it becomes in the format of `source`.
 
-    Those that are ready stay as they are, and so do all if the server is too old to convert them. A
-    message that is made of several stored ones is listed with the last of them.
+    Those that are ready stay as they are. A message that is made of several stored ones is listed
+    with the last of them.
     """
     needs_server = any(not is_ready(one) and one.get("role") not in _SYSTEM for one in stored)
-    converted = _by_seq(await source()) if needs_server else None
+    converted = _by_seq(await source()) if needs_server else {}
     result: list[list[Message]] = []
     for message in stored:
         if is_ready(message):
             result.append([message])
         elif message.get("role") in _SYSTEM:  # a format may join these, also with ready ones
             result.append([{"role": message["role"], "content": _text(message)}])
-        elif converted is None:
-            result.append([message])
         else:
             result.append(converted.pop(message.get("seq", 0), []))  # a summary's share the 0
     return result
 
 
-def _by_seq(pages: Sequence[Mapping[str, Any]]) -> dict[int, list[Message]] | None:
+def _by_seq(pages: Sequence[Mapping[str, Any]]) -> dict[int, list[Message]]:
     converted: dict[int, list[Message]] = {}
     for page in pages:
-        if "seqs" not in page:
-            return None
         for message, seq in without_omitted_replies(page):
             if message.get("role") not in _SYSTEM:
                 converted.setdefault(seq, []).append(message)

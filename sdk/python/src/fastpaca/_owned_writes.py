@@ -43,7 +43,7 @@ async def write_with_settings(
 
     def send(*, creates: bool) -> Awaitable[T]:
         query = {"create": creates or None, **(params or {})}
-        return write(params=query, body=body, optional=["owner", *(params or {})])
+        return write(params=query, body=body)
 
     if not owner or context._forbidden_owner == owner.fields:
         return await send(creates=create)

@@ -24,6 +24,6 @@ def require_checked(response: httpx.Response) -> None:
     raise FastpacaError(
         501,
         UNEXPECTED,
-        "the server did not check the owner; for_owner() needs Fastpaca 0.12.0 or later on all"
-        f" nodes, and proxies that pass {OWNER_HEADER} and {_CHECKED_HEADER} on",
+        "the server did not check the owner; upgrade the server, and let proxies pass"
+        f" {OWNER_HEADER} and {_CHECKED_HEADER} on",
     )

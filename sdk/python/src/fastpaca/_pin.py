@@ -1,14 +1,13 @@
 """Ties the writes of a handle to the conversation whose owner it has checked.
 
 A reply takes long, and meanwhile the conversation may be purged and its id go to another user. So
-each write names the incarnation. An older server ignores that precondition on some routes, or names
-no incarnation.
+each write names the incarnation.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -63,20 +62,14 @@ def pinning(context: AsyncContext | None, owner: Mapping[str, object] | None) ->
         context._pin = Pin(incarnation, owner) if incarnation else None
 
 
-async def send_pinned(
-    context: AsyncContext,
-    asked: Request,
-    timeout: float,
-    expect: str,
-    optional: Collection[str] = (),
-) -> Any:
+async def send_pinned(context: AsyncContext, asked: Request, timeout: float, expect: str) -> Any:
     """Is `Transport.call`, with the precondition if it is a write of a pinned handle."""
 
     async def send(one: Request, **added: str) -> Any:
         for name, value in added.items():
             separator = "&" if "?" in one.path else "?"
             one = one._replace(path=f"{one.path}{separator}{urlencode({name: value})}")
-        return await context._transport.call(one, timeout, expect, (*optional, *added))
+        return await context._transport.call(one, timeout, expect)
 
     call = f"{asked.method} {asked.path}"
     read = _read.get()
@@ -109,7 +102,7 @@ async def _read_successor(context: AsyncContext, timeout: float) -> Any:
     """Returns the conversation that has the id now, or None."""
     asked = request("GET", path("contexts", context.id), {"incarnation": True})
     try:
-        return await context._transport.call(asked, timeout, "version", ["incarnation"])
+        return await context._transport.call(asked, timeout, "version")
     except FastpacaError as error:
         if error.code != "context_not_found":
             raise

@@ -18,6 +18,8 @@ class Request(NamedTuple):
     path: str
     headers: dict[str, str]
     body: bytes
+    #: The application has named the parameters, so one that the server ignores may be a typo.
+    is_raw: bool = False
 
 
 def request(

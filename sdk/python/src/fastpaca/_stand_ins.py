@@ -84,7 +84,7 @@ def without_omitted_replies(window: Mapping[str, Any]) -> list[tuple[Message, in
     Such a note has the seq of its question. The application may store a history that it has read.
     """
     messages = window["messages"]
-    seqs = window.get("seqs") or [0] * len(messages)  # an older server sends none
+    seqs = window["seqs"]
     kept: list[tuple[Message, int]] = []
     for message, seq in zip(messages, seqs, strict=True):
         shares_seq = bool(kept) and kept[-1][1] == seq

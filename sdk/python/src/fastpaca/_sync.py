@@ -257,7 +257,7 @@ class Client:
         """Returns a client for which the store has only the conversations of one user.
 
         `owner` is metadata such as `{"user": "u7"}`. A new conversation gets it, and another user's
-        raises "context_not_found". All nodes need Fastpaca 0.12.0.
+        raises "context_not_found".
 
         It shares the connections, caches and limits of this client, so make one for each request.
         A further `for_owner` adds fields, and cannot change one.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 import warnings
-from collections.abc import Collection
+from collections.abc import Iterable
 
 from .errors import FastpacaWarning
 
@@ -19,12 +19,11 @@ class Warnings:
     def __init__(self) -> None:
         self._issued: set[str] = set()
 
-    def ignored(self, header: str, optional: Collection[str] = ()) -> None:
-        """Warns about the names in an X-Fastpaca-Ignored header, except optional ones."""
-        for name in map(str.strip, header.split(",")):
-            if name not in ("", "...", *optional):  # "..." stands for further names
-                text = f'the server ignored "{name}"; check its spelling, or upgrade the server'
-                self.once(text, topic=name)
+    def ignored(self, names: Iterable[str]) -> None:
+        """Warns about the names that the server has ignored."""
+        for name in names:
+            text = f'the server ignored "{name}"; check its spelling, or upgrade the server'
+            self.once(text, topic=name)
 
     def once(self, text: str, topic: str | None = None) -> None:
         """Issues a warning, unless one had this topic, which by default is its text."""

@@ -12,7 +12,8 @@ class FastpacaError(Exception):
 
     The codes are those of the API, such as "conflict" or "context_not_found". Without an answer the
     `status` is 0 and the code "no_answer". "unexpected_answer" came from something else than a
-    Fastpaca server that can be trusted, such as a proxy.
+    Fastpaca server that can be trusted, such as a proxy. "server_too_old" says that the server is
+    of an earlier release than this client.
 
     `repeated` says that an earlier attempt of this call may have been carried out. It matters only
     to `claim_summary`: the claim that it meets can be its own.

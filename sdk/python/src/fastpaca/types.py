@@ -183,8 +183,8 @@ class _Window(TypedDict, total=False):
     seqs: list[int]  # likewise: the last stored message that each one was made from
     open_calls: list[dict[str, Any]]  # with open_calls="keep": seq, id and result
     omitted_replies: list[int]  # the seqs of the questions whose replies were cut
-    stale_thinking: list[list[int]]  # with stale_thinking=True, unless the server is older
-    record: dict[str, Any]  # with record=True, unless the server is older
+    stale_thinking: list[list[int]]  # with stale_thinking=True
+    record: dict[str, Any]  # with record=True
 
 
 class Window(_Window):

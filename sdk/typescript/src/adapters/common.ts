@@ -180,7 +180,7 @@ export function warnOverBudget(context: Context): void {
   transportOf(context).warnOnce('over budget', message);
 }
 
-/** Fails if a window of stored messages exceeds `budgetTokens` because of its tool step. An older server shortens that only by a setting. */
+/** Fails if a window of stored messages exceeds `budgetTokens` because of its tool step. */
 export function requireStepFits(window: ContextWindow<{ role?: string; token_count?: number }>, budgetTokens: number | undefined): void {
   const excess = window.used_tokens - (budgetTokens ?? Infinity);
   const question = window.messages.map(({ role }) => role).lastIndexOf('user');

@@ -9,7 +9,7 @@ import { isOmittedReply } from './stand-ins.js';
 type Format = NonNullable<WindowOptions['format']>;
 type Fields = Record<string, unknown>;
 
-/** A window or a page in a format. An older server sends no `seqs`. */
+/** A window or a page in a format. */
 interface Converted {
   messages: Fields[];
   seqs?: number[];
@@ -78,10 +78,9 @@ export async function convertForeign<S extends object>(
   });
 }
 
-function bySeq(pages: Converted[]): Map<number, Fields[]> | undefined {
+function bySeq(pages: Converted[]): Map<number, Fields[]> {
   const converted = new Map<number, Fields[]>();
-  for (const { messages, seqs } of pages) {
-    if (!seqs) return undefined;
+  for (const { messages, seqs = [] } of pages) {
     for (const [n, message] of messages.entries()) {
       if (roleOf(message) === 'system') continue;
       if (isOmittedReply({ messages, seqs }, n)) continue; // the application may store a history that it has read

@@ -17,7 +17,7 @@ const OPENING = 2;
 
 type Named = Pick<ContextWindow, 'stale_thinking'> | undefined;
 
-/** Reports whether the server has named a message. One before 0.12.0 names none. */
+/** Reports whether the server has named a message. */
 export function isStale(window: Named, seq = 0): boolean {
   return hasSeq(window?.stale_thinking ?? [], seq);
 }

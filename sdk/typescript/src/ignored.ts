@@ -1,0 +1,16 @@
+/** Judges the names that a server has ignored in a request. */
+import { FastpacaError } from './errors.js';
+
+/** A current server ignores these too: for a token with the scope `view`, or in a page of the log. */
+const CONDITIONAL = ['incarnation', 'format', 'limit', 'before_seq'];
+/** "..." stands for further names. Only writes need the incarnation, so a token that may only view misses nothing. */
+const HARMLESS = ['...', 'incarnation'];
+
+/** Returns the names that deserve a warning. Fails if one is among the `parameters` that a method of this client has sent. */
+export function ignoredIn(call: string, { headers }: Response, parameters: readonly string[]): string[] {
+  const names = headers.get('X-Fastpaca-Ignored')?.split(/,\s*/) ?? [];
+  const unknown = names.find(name => parameters.includes(name) && !CONDITIONAL.includes(name));
+  if (unknown === undefined) return names.filter(name => !HARMLESS.includes(name));
+  const message = `${call}: the server is older than this client, and has ignored "${unknown}"; upgrade the server: 501 Not Implemented`;
+  throw new FastpacaError(message, { status: 501, code: 'server_too_old' });
+}
