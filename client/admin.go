@@ -10,8 +10,8 @@ import (
 type TokenRequest struct {
 	Conversations []string // ids; there need not be such conversations yet
 	Metadata      any      // all conversations with these members, up to four
-	// Scopes are "view" and "send" for browsers; "read" (default), "append", "draft",
-	// "generate".
+	// Scopes are "view" (the default) and "send" for browsers; "read", "append", "draft" and
+	// "generate" for trusted code.
 	Scopes []string
 	// ExpiresIn is rounded to seconds. Default: 15 minutes, at most 31 days.
 	ExpiresIn time.Duration

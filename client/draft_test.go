@@ -59,7 +59,7 @@ func (s *draftStore) shown() string {
 
 // TestDraftPace counts the requests for a reply of ten seconds.
 func TestDraftPace(t *testing.T) {
-	for followed, want := range map[string]int{`,"followed":false`: 21, `,"followed":true`: 201, ``: 201} {
+	for followed, want := range map[string]int{`,"followed":false`: 21, `,"followed":true`: 201} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &draftStore{followed: followed}
 			d := s.begin(t)

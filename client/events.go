@@ -256,7 +256,7 @@ func (f *eventFollower) fill(ctx context.Context, expected, actual int64) error 
 	if from >= actual {
 		return nil
 	}
-	for m, err := range f.conversation.Messages(ctx, &HistoryOptions{From: from, PageSize: fillPage}) {
+	for m, err := range f.conversation.Messages(ctx, &HistoryOptions{Log: true, From: from, PageSize: fillPage}) {
 		if err != nil && passes(err) {
 			return &lostError{node: "the store", err: err} // follow goes on from f.at
 		}

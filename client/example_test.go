@@ -30,7 +30,7 @@ func Example() {
 	if _, err := chat.Append(ctx, client.Assistant(answer), nil); err != nil {
 		log.Fatal(err)
 	}
-	for message, err := range chat.Messages(ctx, &client.HistoryOptions{Live: true}) {
+	for message, err := range chat.Messages(ctx, nil) {
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -19,10 +19,12 @@ type HistoryOptions struct {
 	// before. Default: the end.
 	Backwards bool
 	Before    int64
-	// Live leaves out messages that were replaced or removed, so that the history is as people see
-	// it. Without it, it is the log.
+	// Log also returns the messages that were replaced or removed. Without it, the history is the
+	// live view, which the user sees.
+	Log bool
+	// Live names the default.
 	Live bool
-	// Format, with Live, converts the messages as WindowOptions.Format does. A page then has whole
+	// Format, without Log, converts the messages as WindowOptions.Format does. A page then has whole
 	// exchanges, and may exceed PageSize.
 	Format string
 	// PageSize is the number of messages in a request, up to 10,000. Default 100.
@@ -94,13 +96,13 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 	switch {
 	case !opts.Backwards:
 		set("from_seq", opts.From)
-	case !opts.Live:
+	case opts.Log:
 		path = c.path("/tail")
 		set("before_seq", opts.Before)
 	default:
 		set("before_seq", cmp.Or(opts.Before, afterAll))
 	}
-	if opts.Live {
+	if !opts.Log {
 		query.Set("view", "live")
 	}
 	if opts.Format != "" {
@@ -110,7 +112,7 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 	if err := c.client.call(ctx, Request{Path: path, Query: query}, page, "messages"); err != nil {
 		return nil, err
 	}
-	if !opts.Live && len(page.Messages) > 0 && page.Messages[0].Seq > 1 {
+	if opts.Log && len(page.Messages) > 0 && page.Messages[0].Seq > 1 {
 		page.PrevSeq = page.Messages[0].Seq
 	}
 	return page, nil

@@ -107,7 +107,7 @@ func TestReplyKeepsTheRecordOfItsWindow(t *testing.T) {
 	require.Contains(t, string(stored),
 		`"fastpaca_turn":{"seq":2,"source":"client","model":"m","usage":{"input":9,"cached":0,"output":2},"budget":8000,"sent":[[1,1]]}`)
 
-	page, err := chat.Page(ctx, &client.HistoryOptions{Live: true, Format: "gemini"})
+	page, err := chat.Page(ctx, &client.HistoryOptions{Format: "gemini"})
 	require.NoError(t, err)
 	require.Equal(t, []int64{1, 2}, page.Seqs)
 	require.Equal(t, "model", page.Messages[1].Role)

@@ -23,8 +23,8 @@ export async function moveChat(pool, id) {
 }
 
 async function copyChat(db, old) {
-  const owner = old.user_id === null ? undefined : { user: old.user_id.toString() } // a guest has none
-  const chat = await store.getOrCreate(String(old.id), { ...settings, owner })
+  const client = old.user_id === null ? store : store.forOwner({ user: old.user_id.toString() }) // a guest's chat has no owner
+  const chat = await client.getOrCreate(String(old.id), settings)
   // Read the versions before the messages, so that a copy that has lost its lock can overwrite nothing.
   const info = await chat.info()
   const { rows } = await db.query('SELECT * FROM messages WHERE chat_id = $1 ORDER BY id', [old.id])

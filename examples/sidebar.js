@@ -5,7 +5,7 @@ const groupOf = c => /^(.+~fork-\d+)-[0-9a-f]{12}$/.exec(c.id)?.[1] ?? `${c.id}~
 const isSide = c => c.metadata.gateway_linked === true
 
 async function writtenAt(client, c) { // a rename changes updated_at of the whole group
-  c.end ??= await client.conversation(c.id).page({ view: 'live', fromSeq: -1 }).catch(() => null)
+  c.end ??= await client.conversation(c.id).page({ fromSeq: -1 }).catch(() => null)
   return c.end?.messages[0]?.inserted_at ?? c.created_at
 }
 
@@ -22,7 +22,7 @@ export async function followSidebar(client, owner, render, signal) {
     else if (event.context?.status === 'active') known.set(event.context.id, event.context)
     else known.delete(event.context?.id ?? event.id)
     if (event.type === 'synced' && !listed) { // subscribed, so no change is missed
-      for await (const c of client.contexts({ owner, status: 'active', fold: true, signal })) known.set(c.id, c)
+      for await (const c of client.contexts({ owner, signal })) known.set(c.id, c)
       listed = true
     }
     const rows = new Map()

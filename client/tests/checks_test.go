@@ -53,6 +53,26 @@ func (s store) testOwner(t *testing.T) {
 	require.Len(t, org, 1, "the caller's map has changed")
 }
 
+func (s store) testListOfAnOwner(t *testing.T) {
+	ctx, owner := t.Context(), client.Owner{"user": "lister"}
+	mine := s.ForOwner(owner)
+	const deleted, chat, side = "listed-deleted", "listed~fork-1-000000000000", "listed~fork-1-000000000001"
+	require.NoError(t, errorOf(mine.Conversation(deleted).Create(ctx, nil)))
+	require.NoError(t, errorOf(s.Conversation(chat).Create(ctx, &client.Settings{Owner: owner})))
+	require.NoError(t, errorOf(s.Conversation(side).Create(ctx, &client.Settings{Owner: owner, Metadata: map[string]bool{"gateway_linked": true}})))
+	require.NoError(t, mine.Conversation(deleted).Delete(ctx))
+	ids := func(c *client.Client, opts *client.ListOptions) (ids []string) {
+		for _, info := range all(t, c.Conversations(ctx, opts)) {
+			ids = append(ids, info.ID)
+		}
+		return ids
+	}
+	require.Equal(t, []string{chat}, ids(mine, nil))
+	require.Equal(t, []string{chat}, ids(s.Client, &client.ListOptions{Owner: owner}))
+	require.ElementsMatch(t, []string{deleted, chat, side}, ids(mine, &client.ListOptions{Status: "all", NoFold: true}))
+	require.Len(t, ids(s.Client, &client.ListOptions{Metadata: map[string]string{"user": "lister"}}), 3)
+}
+
 func (s store) testBadOwner(t *testing.T) {
 	ctx, chat := t.Context(), s.Conversation("bad-owner")
 	org := map[string]string{"org": "o"}
@@ -97,7 +117,7 @@ func (s store) testDroppedOptions(t *testing.T) {
 	skip := &client.WriteOptions{SkipSameID: true, Create: &client.Settings{}}
 	require.NoError(t, errorOf(chat.Upsert(ctx, messages, skip)))
 	require.Len(t, all(t, chat.Messages(ctx, &client.HistoryOptions{PageSize: 1})), 3)
-	require.Len(t, all(t, chat.Messages(ctx, &client.HistoryOptions{PageSize: 1, Live: true, Backwards: true})), 3)
+	require.Len(t, all(t, chat.Messages(ctx, &client.HistoryOptions{PageSize: 1, Backwards: true})), 3)
 	require.NoError(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: login{"o", "u7"}})))
 	require.Empty(t, log.String())
 
@@ -107,10 +127,13 @@ func (s store) testDroppedOptions(t *testing.T) {
 		require.NoError(t, errorOf(chat.PutMessage(ctx, "a", messages[0], skip)))
 		require.NoError(t, errorOf(chat.Page(ctx, &client.HistoryOptions{Before: 2})))
 		require.NoError(t, errorOf(chat.Page(ctx, &client.HistoryOptions{From: 2, Backwards: true})))
-		require.NoError(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: &login{Org: "o"}, ExpiresIn: 60})))
+		require.NoError(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: login{"o", "u7"}, ExpiresIn: 60})))
+	}
+	for _, noUser := range []any{&login{Org: "o"}, map[string]any{"org": "o", "user": nil}} {
+		require.ErrorContains(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: noUser})), `no value for "user"`)
 	}
 	require.NoError(t, errorOf(chat.RemoveMessage(ctx, client.Ref{ID: "b"}, skip)))
-	for _, option := range []string{".Owner", ".SkipSameID", ".Before", ".From", ".Metadata.user", ".ExpiresIn", "RemoveMessage"} {
+	for _, option := range []string{".Owner", ".SkipSameID", ".Before", ".From", ".ExpiresIn", "RemoveMessage"} {
 		require.Equal(t, 1, strings.Count(log.String(), option), "%s in %s", option, &log)
 	}
 	require.ErrorIs(t, errorOf(c.Get(ctx, chat.ID(), owner)), client.ErrNotFound, "Put has transferred the chat")

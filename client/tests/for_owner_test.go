@@ -172,7 +172,7 @@ func (s store) testForOwner(t *testing.T) {
 			result, err := call(anns, anns.Conversation(id))
 			if requests.Load() < number {
 				require.NoError(t, err, name)
-				left := &client.ListOptions{Prefix: id}
+				left := &client.ListOptions{Prefix: id, Status: "all", NoFold: true}
 				require.Equal(t, all(t, s.Conversations(ctx, left)), all(t, s.ForOwner(ann).Conversations(ctx, left)), name)
 				break
 			}

@@ -36,6 +36,7 @@ func TestOneNode(t *testing.T) {
 	t.Run("reused id", s.testReusedID)
 	t.Run("ForOwner", s.testForOwner)
 	t.Run("owner of a removal", s.testOwnerOfRemoval)
+	t.Run("list of an owner", s.testListOfAnOwner)
 	t.Run("bad owner", s.testBadOwner)
 	t.Run("dropped options", s.testDroppedOptions)
 	t.Run("events", s.testEvents)

@@ -43,7 +43,7 @@ app.delete('/api/chat/:id/stream', c => stopChat(idOf(c), accessOf(c)));
 
 app.get('/api/chats', async c => {
   const chats = [];
-  for await (const { id, metadata } of accessOf(c).client.contexts({ prefix: PREFIX, status: 'active' })) {
+  for await (const { id, metadata } of accessOf(c).client.contexts({ prefix: PREFIX })) {
     chats.push({ id: id.slice(PREFIX.length), title: metadata?.title });
     if (chats.length === 50) break;
   }

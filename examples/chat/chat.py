@@ -36,7 +36,7 @@ def model(messages: list[Message]) -> Iterator[str]:
 
 def unanswered(chat: Context) -> str | None:
     """Returns the id of the question that waits for its reply, if there is one."""
-    for message in chat.messages(live=True, from_seq=-1):
+    for message in chat.messages(from_seq=-1):
         if message["role"] == "user":
             return message.get("id")
     return None
@@ -82,7 +82,7 @@ def history(chat: Context) -> dict[str, object]:
     version = chat.info()["version"]  # read first, so that the events after it miss nothing
     messages = [
         {"id": message.get("id"), "role": message["role"], "text": message["content"]}
-        for message in chat.messages(live=True, from_seq=-50)
+        for message in chat.messages(from_seq=-50)
     ]
     return {"version": version, "messages": messages}
 

@@ -36,7 +36,7 @@ func decode[T any](t *testing.T, text string) (value T) {
 
 // history returns the live messages of a chat.
 func history(t *testing.T, chat *client.Conversation) (all []client.Message) {
-	for message, err := range chat.Messages(t.Context(), &client.HistoryOptions{Live: true}) {
+	for message, err := range chat.Messages(t.Context(), nil) {
 		require.NoError(t, err)
 		all = append(all, message)
 	}

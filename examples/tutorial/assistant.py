@@ -62,7 +62,7 @@ def reply(user: str, chat_id: str, text: str) -> str:
 
 match sys.argv[1:]:
     case [user]:
-        for info in store.for_owner({"user": user}).contexts(status="active"):
+        for info in store.for_owner({"user": user}).contexts():
             print(info["id"], info["metadata"].get("title", ""))
     case [user, chat_id]:
         for line in filter(None, map(str.strip, sys.stdin)):

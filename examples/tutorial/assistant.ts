@@ -50,7 +50,7 @@ if (chatId) {
     if (line.trim()) console.log(await reply(user, chatId, line));
   }
 } else {
-  for await (const { id, metadata } of store.forOwner({ user }).contexts({ status: 'active' })) {
+  for await (const { id, metadata } of store.forOwner({ user }).contexts()) {
     console.log(id, metadata?.title);
   }
 }

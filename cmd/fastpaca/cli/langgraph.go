@@ -89,7 +89,7 @@ func (f *recordFilter) findEnd(ctx context.Context, chat *client.Conversation, l
 // recordsIn returns the seqs of the records in a range of the log.
 func recordsIn(ctx context.Context, chat *client.Conversation, from, to int64) (map[int64]bool, error) {
 	records := map[int64]bool{}
-	for m, err := range chat.Messages(ctx, &client.HistoryOptions{From: from, PageSize: int(to - from + 1)}) {
+	for m, err := range chat.Messages(ctx, &client.HistoryOptions{Log: true, From: from, PageSize: int(to - from + 1)}) {
 		if err != nil {
 			return nil, err
 		}

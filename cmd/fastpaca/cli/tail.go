@@ -63,7 +63,7 @@ func history(ctx context.Context, chat *client.Conversation, last int64, each fu
 		}
 		return info.Version, nil
 	}
-	opts := client.HistoryOptions{From: -last, PageSize: int(min(last, historyPage))}
+	opts := client.HistoryOptions{Log: true, From: -last, PageSize: int(min(last, historyPage))}
 	for {
 		page, err := chat.Page(ctx, &opts)
 		if err != nil {

@@ -20,7 +20,7 @@ test('each form of reasoning counts once, and its item is restored exactly', asy
     const session = new FastpacaSession({ client });
     await session.addItems(items);
     assert.deepEqual(await session.getItems(), items);
-    const { messages } = await client.conversation(await session.getSessionId()).page();
+    const { messages } = await client.conversation(await session.getSessionId()).page({ view: 'log' });
     const tokens = messages.reduce((sum, message) => sum + message.token_count, 0);
     assert.ok(tokens >= 1000 && tokens < 1100, `${tokens} tokens for ${JSON.stringify(items).slice(0, 100)}`);
   }

@@ -46,7 +46,7 @@ async function converse({ questions = QUESTIONS, tools = { lookup: lookup() }, p
     assert.match(await response.text(), /Done/);
   }
   assert.ok(calls[0].quotes);
-  assert.doesNotMatch(JSON.stringify(await client.conversation(id).page()), /cacheControl|promptCacheBreakpoint/);
+  assert.doesNotMatch(JSON.stringify(await client.conversation(id).page({ view: 'log' })), /cacheControl|promptCacheBreakpoint/);
   return warnings.join();
 }
 

@@ -196,7 +196,7 @@ test('a message that only the page has is reported', async () => {
     const warnings = [];
     await client.conversation(id).create();
     if (saved.length > 0) await client.conversation(id).append([{ role: 'user', content: 'Hi.' }, ...saved]);
-    const { handle } = backEnd(echo, { client: undefined, baseUrl: process.env.FASTPACA_URL, budgetTokens: 500, onWarning: text => warnings.push(text) });
+    const { handle } = backEnd(echo, { client: createClient({ baseUrl: process.env.FASTPACA_URL, onWarning: text => warnings.push(text) }), budgetTokens: 500 });
     const page = await Page.load(id, handle);
     page.messages = [...page.messages, ...shown];
     await page.sendMessage({ text: 'Go.' });

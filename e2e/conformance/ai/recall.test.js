@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { convertToModelMessages, lastAssistantMessageIsCompleteWithApprovalResponses, streamText, tool } from 'ai';
 import { z } from 'zod';
+import { createClient } from '@fastpaca/fastpaca';
 import { answerChat, loadChat, saveChat } from '@fastpaca/fastpaca/ai';
 import { Page, backEnd, call, client, model, until, words } from './rig.js';
 
 const QUESTION = '<<question>> What is my dog called?';
 const say = (id, role, text) => ({ id, role, parts: [{ type: 'text', text }] });
 const marks = value => (JSON.stringify(value).match(/(?<=<<)\w+(?=>>)/g) ?? []).join(' ');
-const logOf = async id => (await client.conversation(id).page({ pageSize: 1000 })).messages;
+const logOf = async id => (await client.conversation(id).page({ view: 'log', pageSize: 1000 })).messages;
 const recordsOf = async id => (await logOf(id)).flatMap(({ metadata }) => metadata?.fastpaca_turn ?? []);
 const read = { inputSchema: z.object({ n: z.number() }), execute: ({ n }) => `<<${n}>> secret` };
 const redact = ({ messages }) => ({ messages: JSON.parse(JSON.stringify(messages).replaceAll('secret', 'XXX')) });
@@ -118,7 +119,7 @@ test('a result that exceeds the budget leaves room for the quotation', async () 
 /** Asks with the model arguments that `pick` makes of the callback's input. Returns the prompts and the warnings. */
 async function askWith(user, pick, script = () => words('Done.')) {
   const warnings = [];
-  const options = { ...(await remember(user)), client: undefined, baseUrl: process.env.FASTPACA_URL, onWarning: text => warnings.push(text) };
+  const options = { ...(await remember(user)), client: createClient({ baseUrl: process.env.FASTPACA_URL, onWarning: text => warnings.push(text) }) };
   const brain = model(script);
   const answer = async input => streamText({ model: brain, ...(await pick(input)) });
   await (await answerChat({ id: user, message: say('q', 'user', QUESTION) }, answer, options)).text();

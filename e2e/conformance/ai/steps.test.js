@@ -13,7 +13,7 @@ const inputSchema = z.object({ n: z.number() });
 const resultOf = ({ n }) => `<<${n}>> secret ${'word '.repeat(300)}`;
 const tools = { read: tool({ inputSchema, execute: resultOf }) };
 const marks = value => JSON.stringify(value).match(/<<\w+>>/g) ?? [];
-const logOf = async id => (await client.conversation(id).page({ pageSize: 1000 })).messages;
+const logOf = async id => (await client.conversation(id).page({ view: 'log', pageSize: 1000 })).messages;
 const post = async (handle, body) => (await handle(new Request('http://app/api/chat', { method: 'POST', body: JSON.stringify(body) }))).text();
 
 /** A model that calls `read` so many times. `before` runs at each call. */

@@ -38,9 +38,10 @@ for (const [name, call] of ENTRY_POINTS) {
     assert.equal(await warningOf(call, { owner, context: { ttlSeconds: 600 } }), '');
     assert.equal(await warningOf(call, { ownr: owner }), `fastpaca: ${name}() has no option "ownr" here; write "owner"`);
     assert.match(await warningOf(call, { user: 'u7' }), /write "owner"/);
-    assert.equal(await warningOf(call, { owner: undefined }), ''); // a guest
-    // A saver looks at its settings in each call, and not in its constructor.
-    if (name !== 'FastpacaSaver') assert.match(await warningOf(call, { context: { owner: undefined } }), /names nobody/);
+    const fetch = () => assert.fail('it has sent a request');
+    for (const nobody of [{ owner: undefined }, { owner: null }, { context: { owner: undefined } }, { context: { owner: { user: undefined } } }, { client: undefined }]) {
+      await assert.rejects(warningOf(call, { ...nobody, fetch }), { name: 'TypeError', message: /owner needs a value|no value for "client"/ });
+    }
     assert.match(await warningOf(call, { budget: 500 }), name === 'FastpacaSessionStore' ? /no option "budget"/ : /write "budgetTokens"/);
     assert.match(await warningOf(own => call({ client: createClient(own), apiKey: 'other' })), /ignores "apiKey"/);
   });
@@ -130,9 +131,10 @@ test('a token that may only append works with an owner in the settings', async (
   const sessionId = crypto.randomUUID();
   await client.getOrCreate(sessionId, { owner });
   const add = options => new FastpacaSession({ ...options, sessionId, apiKey: token }).addItems([{ role: 'user', content: 'Hi' }]);
-  const warning = await warningOf(add, { context: { owner } });
-  assert.match(warning, /cannot check context.owner/);
-  assert.equal((await client.conversation(sessionId).info()).last_seq, 2);
+  const warnings = [];
+  await add({ ...config, onWarning: text => warnings.push(text), context: { owner } });
+  assert.match(warnings[0], /cannot check context.owner/);
+  assert.equal((await client.conversation(sessionId).info()).last_seq, 1);
   // The option `owner` is never skipped.
   await assert.rejects(add({ ...config, owner }), { code: 'forbidden' });
 });

@@ -102,7 +102,7 @@ test('cache breakpoints, provider usage and search', async () => {
 test('purge by filter', async () => {
   const metadata = { user: crypto.randomUUID() };
   const chat = await client.getOrCreate(crypto.randomUUID(), { metadata });
-  for (const wider of [{ metadata: { ...metadata, org: undefined } }, { metadata, prefix: undefined }, { metadata, dryRun: true }]) {
+  for (const wider of [{ metadata, prefix: '' }, { metadata, dryRun: true }]) {
     await assert.rejects(client.purgeContexts(wider), { code: 'invalid_query' });
   }
   assert.deepEqual((await client.previewPurge({ metadata })).ids, [chat.id]);
@@ -122,7 +122,7 @@ test('list and purge by age', async () => {
   const listed = [];
   for await (const { id } of client.contexts({ prefix, updatedBefore })) listed.push(id);
   assert.deepEqual(listed, [old.id]);
-  for (const unset of [{ updatedBefore: undefined }, { updatedBefore: new Date(NaN) }, { metadata: undefined }, { metadata: {} }, { exceptMetadata: undefined }]) {
+  for (const unset of [{ updatedBefore: new Date(NaN) }, { metadata: {} }]) {
     await assert.rejects(client.purgeContexts({ prefix, metadata, updatedBefore, ...unset }), { code: 'invalid_query' });
   }
   assert.deepEqual((await client.previewPurge({ metadata, updatedBefore })).ids, [old.id]);

@@ -15,8 +15,6 @@ function watched(config) {
 }
 
 const ARGUMENTS = argumentsOf('c', owner);
-/** These honor an owner. */
-const ERASING = /^(delete|purge(?!Receipt)|previewPurge|compact|rewrite|remove)/;
 const DESTRUCTIVE = /^(delete|purge(?!Receipt)|revoke|drain|promote|compact|rewrite|remove|stop|discard|request|open)/;
 
 test('the table has every method', () => {
@@ -71,18 +69,9 @@ for (const [kind, methods] of Object.entries(ARGUMENTS)) {
         assert.deepEqual([right.warnings, right.failure], [[], undefined]);
         warnsOnce(await call({ ownr: owner }), /"ownr"/);
 
-        const isFilter = kind === 'client' && /^(contexts|events|search|createToken)$/.test(method);
-        const hasOwner = isFilter || (/^(create|getOrCreate)$/.test(method) && at === args.indexOf(HERE));
-        // An erasure in one chat compares an undefined field with the chat's, as owners.test.js shows.
-        const readsChat = ERASING.test(method) && !/^(purgeContexts|previewPurge)$/.test(method);
-        const noUser = await call({ owner: { org: readsChat ? undefined : 'o', user: undefined } });
-        if (hasOwner || ERASING.test(method)) assert.match(noUser.failure, /owner needs a value/);
-        else warnsOnce(noUser, /"owner"/);
-
-        const noOwner = await call({ owner: undefined });
-        if (method === 'createToken') assert.match(noOwner.failure, /owner needs a value/);
-        else if (hasOwner && method === 'getOrCreate') assert.deepEqual(noOwner, right); // a guest
-        else warnsOnce(noOwner, /owner/);
+        for (const nobody of [undefined, null, '', {}, { user: null }, { org: 'o', user: undefined }]) {
+          assert.match((await call({ owner: nobody })).failure, /owner needs a value/, JSON.stringify(nobody));
+        }
 
         const hasPreview = /^(purgeContexts|previewPurge|promoteWith)$/.test(method);
         for (const name of hasPreview ? ['dry_run', 'dryrun'] : ['dry_run', 'dryRun']) {
@@ -107,9 +96,6 @@ test('a warning names the remedy', async () => {
     ['client', 'contexts', [{ limit: 1 }], /write "pageSize"/],
     ['client', 'contexts', [{ userId: 'u7' }], /write "owner"/],
     ['client', 'contexts', ['u7'], /pass an object/],
-    ['client', 'contexts', [{ metadata: new Map([['user', 'u7']]) }], /plain object/],
-    ['client', 'search', ['q', { metadata: { user: null } }], /metadata.user.*use owner/],
-    ['client', 'createToken', [{ metadata: { org: 'o', user: undefined } }], /metadata.user.*use owner/],
   ]) {
     warnsOnce(await outcome(kind, method, args), pattern);
   }
@@ -119,15 +105,77 @@ test('a warning names the remedy', async () => {
 test('a bad owner fails before a request', async () => {
   const owners = [{}, 'u7', ['u7'], { user: '' }, { user: NaN }, { user: Promise.resolve('u7') }, { org: 'o', user: null }, { org: 'another' }];
   for (const method of ['create', 'contexts', 'events', 'search', 'purgeContexts', 'previewPurge', 'createToken']) {
-    const missing = /purge|token/i.test(method) ? [undefined, null] : [];
-    for (const bad of [...owners, ...missing]) {
+    for (const bad of owners) {
       const options = { owner: bad, metadata: { org: 'o' } };
       const { failure } = await outcome(method === 'create' ? 'chat' : 'client', method, method === 'search' ? ['q', options] : [options]);
       assert.match(failure, /^owner /);
     }
   }
   assert.match((await outcome('chat', 'create', [{ owner, mergeMetadata: { user: null } }])).failure, /different values/);
-  assert.match((await outcome('client', 'purgeContexts', [{ owner, metadata: undefined }])).failure, /metadata is empty/);
+  assert.match((await outcome('client', 'purgeContexts', [{ owner, metadata: {} }])).failure, /metadata is empty/);
+  assert.match((await outcome('client', 'contexts', [{ metadata: new Map([['user', 'u7']]) }])).failure, /plain object/);
+});
+
+test('a filter without a value fails before a request', async () => {
+  const org = { metadata: { org: 'o' } };
+  const ofPurge = ['metadata', 'prefix', 'status', 'updatedBefore', 'exceptMetadata'];
+  const ofOneChat = ['prefix', 'status', 'updatedBefore', 'updated_before', 'exceptMetadata'];
+  for (const nothing of [undefined, null]) {
+    for (const [kind, method, before, names] of [
+      ['client', 'contexts', [], ['metadata', 'prefix', 'status', 'updatedBefore']],
+      ['client', 'search', ['q'], ['metadata', 'prefix', 'status', 'context']],
+      ['client', 'events', [], ['metadata']],
+      ['client', 'createToken', [], ['metadata', 'contexts']],
+      ['client', 'purgeContexts', [], ofPurge],
+      ['client', 'previewPurge', [], ofPurge],
+      ['client', 'purgeContexts', [org], ofOneChat],
+      ['client', 'deleteContext', ['c'], ofOneChat],
+      ['chat', 'delete', [], ofOneChat],
+      ['chat', 'purge', [], ofOneChat],
+    ]) {
+      const failureOf = async options => (await outcome(kind, method, [...before, { ...org, ...options }])).failure;
+      for (const name of names) assert.match(await failureOf({ [name]: nothing }), new RegExp(`no value for "${name}"`), method);
+      if (names.includes('metadata')) assert.match(await failureOf({ metadata: { org: 'o', user: nothing } }), /no value for "metadata.user"/, method);
+    }
+    assert.match((await outcome('chat', 'turn', [message, { create: true, context: { owner: nothing } }])).failure, /owner needs a value/);
+  }
+});
+
+test('a token gets no scopes but those that the caller names', async () => {
+  let body;
+  const fetch = async (_, init) => {
+    body = JSON.parse(init.body);
+    return Response.json({ token: 't' });
+  };
+  await watched({ fetch }).client.createToken({ owner });
+  assert.deepEqual(body, { metadata: owner });
+});
+
+test('a user sees no deleted chat, side request or deleted message', async () => {
+  const { client } = watched();
+  const user = { user: crypto.randomUUID() };
+  const mine = client.forOwner(user);
+  const chat = await mine.getOrCreate(user.user);
+  const side = `${chat.id}~fork-${Date.parse((await chat.info()).created_at)}-000000000000`;
+  await client.getOrCreate(side, { owner: user, metadata: { gateway_linked: true } });
+  await (await mine.getOrCreate(`${chat.id}-deleted`)).delete();
+  await chat.append([{ ...message, id: 'gone' }, { ...message, id: 'kept' }]);
+  await chat.remove('gone');
+  const idsOf = async list => {
+    const ids = [];
+    for await (const { id } of list) ids.push(id);
+    return ids.sort();
+  };
+
+  for (const list of [options => mine.contexts(options), options => client.contexts({ owner: user, ...options })]) {
+    assert.deepEqual(await idsOf(list({})), [chat.id]);
+    assert.deepEqual(await idsOf(list({ status: 'tombstoned' })), [`${chat.id}-deleted`]);
+    assert.deepEqual(await idsOf(list({ status: 'all', fold: false })), [chat.id, `${chat.id}-deleted`, side]);
+  }
+  assert.equal((await idsOf(client.contexts({ metadata: user }))).length, 3, 'a job without an owner lists all');
+  assert.deepEqual(await idsOf(chat.messages()), ['kept']);
+  assert.deepEqual(await idsOf((await chat.page()).messages), ['kept']);
+  assert.deepEqual(await idsOf(chat.messages({ view: 'log' })), ['gone', 'kept']);
 });
 
 test("an owner restricts each call to the user's chats", async () => {

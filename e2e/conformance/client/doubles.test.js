@@ -32,10 +32,3 @@ test('a history writes to a spy that returns nothing', async t => {
   await new FastpacaChatMessageHistory({ client, sessionId: 's' }).addMessage(new AIMessage('Hello'));
   assert.equal(chat.append.mock.callCount(), 1);
 });
-
-test('a write creates its chat through the public methods', async t => {
-  const chat = createClient(config).conversation('spied');
-  const spies = ['getOrCreate', 'create'].map(name => t.mock.method(chat, name));
-  await chat.append(message, { create: true, context: { budget: 500 } });
-  assert.deepEqual(spies.map(spy => spy.mock.callCount()), [1, 1]);
-});

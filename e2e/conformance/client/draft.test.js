@@ -25,7 +25,7 @@ async function begin(t, followed) {
   return { store, pass, draft: chat.draft() };
 }
 
-for (const [followed, requests] of [[false, 23], [true, 203], [undefined, 203]]) {
+for (const [followed, requests] of [[false, 23], [true, 203]]) {
   test(`a reply of ten seconds, with followed: ${followed}`, async t => {
     const { store, pass, draft } = await begin(t, followed);
     draft.write('A');

@@ -115,7 +115,7 @@ test('a handle checks its owner once, and again for another user or chat', async
     assert.equal(requests.length, 1);
   }
   await assert.rejects(turn(chat, other), { code: 'context_not_found' });
-  await assert.rejects(turn(chat, { user: undefined }), { code: 'context_not_found' });
+  await assert.rejects(turn(chat, { user: undefined }), /owner needs a value/);
 
   await admin.conversation(id).purge();
   await turn(chat, owner);
@@ -157,18 +157,9 @@ test("a browser's token starts a chat whose settings name an owner", async () =>
   const stranger = watched({ apiKey: await tokenOf(newOwner()) }).client.conversation(id);
   await assert.rejects(stranger.upsert([{ ...message, id: 'other' }], options), { name: 'FastpacaError' });
   assert.equal(await stateOf(id), before);
-  // An append with settings has always needed an API key to create its chat.
   const appending = watched({ apiKey: await tokenOf(owner) }).client.conversation(crypto.randomUUID());
-  await assert.rejects(appending.append(message, { create: true, context: { owner } }), { code: 'forbidden' });
-});
-
-test('a write warns of an undefined owner in its settings', async () => {
-  for (const method of ['append', 'turn', 'upsert', 'upsertAndRead']) {
-    const { client, warnings } = watched();
-    await client.conversation(await newChat(newOwner()))[method]([message], { create: true, context: { owner: undefined } });
-    assert.equal(warnings.length, 1, method);
-    assert.match(warnings[0], /names nobody/);
-  }
+  await appending.append(message, { create: true, context: { owner } });
+  assert.deepEqual((await admin.conversation(appending.id).info()).metadata, owner);
 });
 
 test('a purge with an owner is repeatable', async () => {
@@ -215,7 +206,7 @@ test('a purge by filter honors an owner, and shares its options with a list', as
   const [org, owner] = [crypto.randomUUID(), newOwner()];
   const [mine, theirs] = [await newChat({ org, ...owner }), await newChat({ org, ...newOwner() })];
   const filter = { metadata: { org }, status: 'active' };
-  const shared = { owner, status: 'active', prefix: undefined, preview: false, pageSize: 10 };
+  const shared = { owner, status: 'active', preview: false, pageSize: 10 };
   assert.deepEqual((await admin.previewPurge(filter, shared)).ids, [mine]);
   assert.deepEqual((await admin.purgeContexts(filter, { ...shared, dryRun: true })).ids, [mine]);
   assert.equal((await admin.purgeContexts(filter, shared)).count, 1);
@@ -324,10 +315,10 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
     test(`${method} accepts the owners that a write accepts`, async () => {
       const owner = { ...newOwner(), team: 't' };
       const call = given => attempt(kind, method, args.indexOf(HERE), owner, { owner: given });
-      const optional = await call({ ...owner, org: undefined });
+      const optional = await call({ ...owner, org: null });
       assert.deepEqual([optional.error, optional.changed, optional.warnings], [undefined, true, []]);
-      // The second is a missing login.
-      for (const other of [{ ...newOwner(), org: undefined }, { team: 't', user: undefined }]) {
+      // Null matches only a chat that lacks the field.
+      for (const other of [{ ...newOwner(), org: null }, { team: 't', user: null }]) {
         const { error, changed } = await call(other);
         assert.deepEqual([error?.code, changed], ['context_not_found', false]);
       }

@@ -110,7 +110,7 @@ for (const [name, messageOf] of [['an object', content => ({ role: 'user', conte
     const content = [{ type: 'text', text: 'Grüße 😀' }, { type: 'image_url', image_url: { url } }];
     const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
     await chatGraph(saver).invoke({ messages: [messageOf(content)] }, thread);
-    const log = await all(contextOf(saver, thread).messages());
+    const log = await all(contextOf(saver, thread).messages({ view: 'log' }));
     assert.ok(JSON.stringify(log).length < 2.1 * url.length, 'the conversation has the other copy');
 
     const restarted = new FastpacaSaver({ client });
@@ -158,7 +158,7 @@ for (const [waiting, restarts, copies] of [[2, false, [1, 1]], [1, false, [1, 2]
     const { messages } = await agentOf(restarts ? new FastpacaSaver({ client }) : saver).invoke(new Command({ resume: true }), thread);
     const expected = ['Hi', '', result(1), result(2), 'Done.'];
     assert.deepEqual([texts(messages), texts(await liveView(saver, thread)), runs.length], [expected, expected, 2]);
-    const log = JSON.stringify(await all(contextOf(saver, thread).messages()));
+    const log = JSON.stringify(await all(contextOf(saver, thread).messages({ view: 'log' })));
     assert.deepEqual([1, 2].map(n => log.split(`<<${n}>>`).length - 1), copies);
   });
 }
@@ -173,7 +173,7 @@ test('a large result that a reducer redacts never becomes a message', async () =
     .addEdge(START, 'tools')
     .compile({ checkpointer: saver })
     .invoke({ messages: [new HumanMessage('Hi'), toolStep('a')[0]] }, thread);
-  const log = await all(contextOf(saver, thread).messages());
+  const log = await all(contextOf(saver, thread).messages({ view: 'log' }));
   assert.deepEqual(texts(log.filter(({ role }) => role === 'tool')), ['hidden']);
 });
 

@@ -18,7 +18,7 @@ const DURABILITIES = ['sync', 'async', 'exit'];
 const saver = new FastpacaSaver({ client });
 const other = new FastpacaSaver({ client });
 const ask = async (text, thread, by = saver) => texts((await chatGraph(by).invoke({ messages: text }, thread)).messages);
-const logOf = async context => JSON.stringify(await all(context.messages()));
+const logOf = async context => JSON.stringify(await all(context.messages({ view: 'log' })));
 const assertMissing = context => assert.rejects(context.info(), { code: 'context_not_found' });
 
 /** Calls `during` in the first of three steps. Each step writes all messages. */
@@ -95,7 +95,7 @@ test('the new thread has the version that the run expects', async () => {
     await context.create();
     while ((await context.info()).version < version) await context.append({ role: 'user', content: 'Hello' });
   });
-  assert.deepEqual(new Set(texts(await all(context.messages()))), new Set(['Hello']));
+  assert.deepEqual(new Set(texts(await all(context.messages({ view: 'log' })))), new Set(['Hello']));
 });
 
 test('the first run of a thread', async () => {
@@ -160,7 +160,7 @@ test('RunnableWithMessageHistory stores only the running turn', async () => {
   });
   const chain = new RunnableWithMessageHistory({ runnable, getMessageHistory: () => new FastpacaChatMessageHistory({ client, sessionId }) });
   for (const text of ['SECRET', 'Wait.']) await chain.invoke([new HumanMessage(text)], { configurable: { sessionId } });
-  assert.deepEqual(texts(await all(context.messages())), ['Wait.', 'Noted.']);
+  assert.deepEqual(texts(await all(context.messages({ view: 'log' }))), ['Wait.', 'Noted.']);
 });
 
 test('a program puts messages of a history back', async () => {
@@ -190,7 +190,7 @@ test('saveChat does not continue what loadChat has read before a purge', async t
 
   for (const [messages, replace] of [[turn], [loaded], [[...loaded, ...turn], true]]) {
     await saveChat({ id, messages }, { baseUrl, replace });
-    assert.equal((await all(context.messages())).length, messages.length);
+    assert.equal((await all(context.messages({ view: 'log' }))).length, messages.length);
     await context.purge();
   }
 

@@ -37,7 +37,7 @@ async function checkRun(durability, earlier, readsState) {
 
   const rest = ['task', 'step 1', 'ok', 'step 2', 'ok', 'step 3'];
   assert.deepEqual(model.prompts, [['secret', 'task'], rest.slice(0, 3), rest.slice(0, 5)]);
-  assert.deepEqual(texts(await all(context.messages())).filter(Boolean), rest);
+  assert.deepEqual(texts(await all(context.messages({ view: 'log' }))).filter(Boolean), rest);
   const checkpoint = await new FastpacaSaver({ client }).get(thread);
   assert.deepEqual(texts(checkpoint.channel_values.messages), rest);
 }

@@ -23,7 +23,7 @@ async function measure(turns, graphOf, { cold = false } = {}) {
     count = 0;
     await graphOf(cold ? new FastpacaSaver(options) : saver).invoke({ messages: [new HumanMessage(text())] }, thread);
     if (turn >= turns / 10) requests.add(count);
-    if (turn === turns / 10 || turn === turns) bytes.push(JSON.stringify(await all(contextOf(saver, thread).messages({ pageSize: 10_000 }))).length);
+    if (turn === turns / 10 || turn === turns) bytes.push(JSON.stringify(await all(contextOf(saver, thread).messages({ view: 'log', pageSize: 10_000 }))).length);
   }
   return { tenth: bytes[0], whole: bytes[1], requests: [...requests] };
 }

@@ -53,7 +53,7 @@ test('the hook gives the model the window and its summary', async () => {
   assert.ok(prompts.every((prompt, n) => prompt.at(-1).startsWith(`${n} `)), 'each prompt ends with its question');
   assert.ok(prompts.at(-1).length < 8);
   const context = contextOf(saver, thread);
-  assert.equal((await all(context.messages())).filter(({ role }) => role === 'user').length, 8, 'the hook stores no copies');
+  assert.equal((await all(context.messages({ view: 'log' }))).filter(({ role }) => role === 'user').length, 8, 'the hook stores no copies');
 
   const claim = await context.claimSummary();
   await ask(8); // while the summary is being written
@@ -99,7 +99,7 @@ test('a custom serializer sees every message', async () => {
   for (let n = 0; n < 4; n++) await chatGraph(new FastpacaSaver({ client, serde })).invoke({ messages: `SECRET ${n}` }, thread);
   const saver = new FastpacaSaver({ client, serde });
   assert.equal((await stateOf(chatGraph(saver), thread)).at(-2), 'SECRET 3');
-  assert.doesNotMatch(JSON.stringify(await all(contextOf(saver, thread).messages())), /SECRET/);
+  assert.doesNotMatch(JSON.stringify(await all(contextOf(saver, thread).messages({ view: 'log' }))), /SECRET/);
   const { messages } = (await chatGraph(saver).getState(thread)).values;
   assert.deepEqual(texts(await saver.window(messages, thread, { budgetTokens: 10 })), ['SECRET 3', '7 messages']);
   assert.deepEqual(await liveView(saver, thread), []);
@@ -122,7 +122,7 @@ test("a subgraph's private messages leave the conversation alone", async () => {
   const inner = chatGraph(undefined, async ({ messages }, config) => ({ messages: new AIMessage(texts(await saver.window(messages, config)).join()) }));
   const graph = chatGraph(saver, async () => ({ messages: (await inner.invoke({ messages: 'private' })).messages.at(-1) }));
   await graph.invoke({ messages: 'q1' }, { ...thread, durability: 'sync' });
-  assert.deepEqual(texts((await all(contextOf(saver, thread).messages())).filter(({ role }) => role !== 'langgraph')), ['q1', 'private']);
+  assert.deepEqual(texts((await all(contextOf(saver, thread).messages({ view: 'log' }))).filter(({ role }) => role !== 'langgraph')), ['q1', 'private']);
 });
 
 test('a thread can be copied from another saver, newest first', async () => {

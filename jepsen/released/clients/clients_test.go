@@ -19,6 +19,14 @@ var (
 	tree   = flag.String("tree", "../../..", "the checkout whose clients are listed")
 )
 
+// changed are the recorded lines that this release breaks on purpose. The changelog has the upgrade step of each.
+var changed = []string{
+	"fastpaca.AsyncClient.contexts has default fold=False",
+	"fastpaca.Client.contexts has default fold=False",
+	"fastpaca.AsyncContext.messages has default live=False",
+	"fastpaca.Context.messages has default live=False",
+}
+
 func source(t *testing.T, dir string) string {
 	path, err := filepath.Abs(filepath.Join(*tree, dir))
 	require.NoError(t, err)
@@ -63,7 +71,9 @@ func check(t *testing.T, name string, api []string) {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		for _, line := range broken(lines(text), api) {
-			t.Errorf("%s: no longer true: %s", file, line)
+			if !slices.Contains(changed, line) {
+				t.Errorf("%s: no longer true: %s", file, line)
+			}
 		}
 	}
 }

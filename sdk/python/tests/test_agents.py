@@ -78,23 +78,6 @@ class BegunWork(unittest.IsolatedAsyncioTestCase):
                 await session.get_items()
 
 
-class Overrides(unittest.IsolatedAsyncioTestCase):
-    async def test_a_window_with_the_arguments_of_0_11_0(self) -> None:
-        async with AsyncClient(URLS) as client:
-            session = FastpacaSession(str(uuid.uuid4()), client=client, budget_tokens=1000)
-            real = session.context.window
-
-            async def window(
-                *, format, budget_tokens, explain, record, shorten_results, open_calls
-            ):
-                return await real(format=format, budget_tokens=budget_tokens, explain=explain)
-
-            question = {"role": "user", "content": "Hi"}
-            await session.add_items([question])
-            with mock.patch.object(session.context, "window", window):
-                self.assertEqual(await session.get_items(), [question])
-
-
 class Looping(Scripted):
     """Calls a tool in its first replies, and records its inputs."""
 

@@ -188,4 +188,6 @@ class Thinking(unittest.IsolatedAsyncioTestCase):
                 with suppress(FastpacaError):
                     await self.ask(model, options_of, "Q", on_call=chat.purge)
                 await self.ask(Thinker(0), options_of, "A new start")
-                self.assertNotIn("secret", json.dumps([one async for one in chat.messages()]))
+                self.assertNotIn(
+                    "secret", json.dumps([one async for one in chat.messages(live=False)])
+                )

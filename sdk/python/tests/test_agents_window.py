@@ -83,7 +83,9 @@ class Window(unittest.IsolatedAsyncioTestCase):
         return [outline(items) for items in self.model.inputs]
 
     async def records(self):
-        found = [one["metadata"].get("fastpaca_turn") async for one in self.chat.messages()]
+        found = [
+            one["metadata"].get("fastpaca_turn") async for one in self.chat.messages(live=False)
+        ]
         return [record for record in found if record]
 
     async def test_a_call_without_a_result_passes_the_filter(self):
@@ -99,7 +101,7 @@ class Window(unittest.IsolatedAsyncioTestCase):
             for input in self.model.inputs:
                 self.assertIn("TASK Wait. call (No go call (No Well?", outline(input))
                 self.assertEqual("secret" in str(input), hook is None)
-            log = [one async for one in session.context.messages()]
+            log = [one async for one in session.context.messages(live=False)]
             self.assertEqual(len(log), 8)
             self.assertNotIn("No result", str(log + await session.get_items()))
 

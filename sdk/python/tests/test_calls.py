@@ -137,7 +137,7 @@ class Calls(unittest.TestCase):
         chat.summarize(1, [user("Summary")])
         exported = chat.info(state=True)
         other.put(created_at="2020-01-02T03:04:05.000Z")
-        other.import_all(list(chat.messages()))
+        other.import_all(list(chat.messages(live=False)))
         info = other.import_state({"last_seq": 2, "summary": exported["summary"]})
         self.assertEqual(info["created_at"], "2020-01-02T03:04:05.000Z")
         self.assertEqual(other.window()["messages"], chat.window()["messages"])
@@ -163,8 +163,7 @@ class Calls(unittest.TestCase):
     def test_purge_by_filter(self):
         owner = {"purge": self.chat.id}
         self.chat.put(metadata=owner)
-        for wider in ({"metadata": {**owner, "org": None}}, {"metadata": owner, "prefix": ""}):
-            self.refused("invalid_query", self.client.purge_contexts, **wider)
+        self.refused("invalid_query", self.client.purge_contexts, metadata=owner, prefix="")
         self.assertEqual(self.client.preview_purge(metadata=owner)["ids"], [self.chat.id])
         receipt = self.client.purge_contexts(metadata=owner, status="active")
         self.assertEqual(self.client.purge_receipt(receipt["id"])["count"], 1)
@@ -185,12 +184,9 @@ class Calls(unittest.TestCase):
         aged = {"prefix": prefix, "updated_before": recent.info()["updated_at"]}
         time.sleep(0.005)
         self.assertEqual([c["id"] for c in self.client.contexts(**aged)], [self.chat.id])
-        for unset in ({"updated_before": None}, {"metadata": None}, {"metadata": {}}):
-            wider = {**aged, "metadata": owner, **unset}
-            self.refused("invalid_query", self.client.purge_contexts, **wider)
+        self.refused("invalid_query", self.client.purge_contexts, **aged, metadata={})
         self.assertEqual(self.client.preview_purge(**aged)["ids"], [self.chat.id])
         self.assertEqual(self.client.preview_purge(**aged, all_ids=True)["ids"], [self.chat.id])
-        self.refused("invalid_query", self.client.purge_contexts, **aged, except_metadata=None)
         spared = {**aged, "except_metadata": {"pinned": True, "age": ["other", self.chat.id]}}
         self.assertEqual(self.client.preview_purge(**spared)["ids"], [])
         self.assertEqual(self.client.purge_contexts(**spared)["count"], 0)
@@ -295,14 +291,11 @@ class Calls(unittest.TestCase):
         chat.remove(1)
         live = [3, 4, 10, 6, 7, 8, 9, 11]
         for size in (1, 3, 1000):
-            self.assertEqual(seqs(chat.messages(page_size=size)), list(range(1, 12)))
-            self.assertEqual(
-                seqs(chat.messages(page_size=size, backwards=True)), list(range(11, 0, -1))
-            )
-            self.assertEqual(seqs(chat.messages(page_size=size, live=True)), live)
-            self.assertEqual(
-                seqs(chat.messages(page_size=size, live=True, backwards=True)), live[::-1]
-            )
+            log = list(range(1, 12))
+            for options, want in (({}, live), ({"live": False}, log)):
+                self.assertEqual(seqs(chat.messages(page_size=size, **options)), want)
+                backwards = chat.messages(page_size=size, backwards=True, **options)
+                self.assertEqual(seqs(backwards), want[::-1])
         self.assertEqual(seqs(chat.messages(from_seq=-2, live=True)), live[-2:])
         self.assertEqual(seqs(chat.tail(3, before_seq=5)["messages"]), [2, 3, 4])
         chat.rewrite("m9", [user("again")])
@@ -343,11 +336,11 @@ class Calls(unittest.TestCase):
         chat.append_all([user("a", id="a"), user("b", id="b")], create=True)
         copy = self.client.context(f"{chat.id} copy")
         chat.fork(copy.id, through="a", metadata={"of": "a"})
-        self.assertEqual([message["id"] for message in copy.messages()], ["a"])
+        self.assertEqual([message["id"] for message in copy.messages(live=False)], ["a"])
         other = self.client.context(f"{chat.id} import")
         other.put()
-        other.import_all(list(chat.messages()))
-        self.assertEqual(list(other.messages()), list(chat.messages()))
+        other.import_all(list(chat.messages(live=False)))
+        self.assertEqual(list(other.messages(live=False)), list(chat.messages(live=False)))
 
     def test_draft(self):
         chat = self.chat

@@ -5,12 +5,14 @@ import unittest
 import uuid
 import warnings
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any
 from unittest import mock
 
 from stage import URLS
 
 from fastpaca import AsyncClient, AsyncContext, Client, FastpacaWarning
+from fastpaca._transport import Transport
 from fastpaca.agents import FastpacaSession
 
 MESSAGE = {"id": "m", "role": "user", "content": "salary"}
@@ -88,14 +90,9 @@ class Blocking(unittest.IsolatedAsyncioTestCase):
             no_user = no_owner = "fails: .*'owner'"
             if name in ("put", "create", "get_or_create"):
                 misspelled = 'warns: .*"ownr"; write "owner"'
-            if name == "put":
-                no_user = no_owner = 'warns: "owner" is ignored'
-            elif name == "get_or_create":
-                no_user, no_owner = invalid, "quiet"  # a guest
-            elif name in STRICT or name == "get":
+            has_owner = name in {*STRICT, "put", "create", "get", "get_or_create"}
+            if has_owner or (of == "client" and name in FILTERS):
                 no_user = no_owner = invalid
-            elif name == "create" or (of == "client" and name in FILTERS):
-                no_user, no_owner = invalid, "warns: .*owner is None"
             for options, expected in [
                 ({"ownr": {"user": "u7"}}, misspelled),
                 ({"owner": {"org": "o", "user": None}}, no_user),
@@ -118,21 +115,52 @@ class Blocking(unittest.IsolatedAsyncioTestCase):
         writes = ("append", "append_all", "put_message", "upsert", "turn")
         token = await done(self.client().create_token(["c"]))
         for of, name, options, expected in [
-            *[("client", n, {"metadata": {"user": None}}, "warns: .*use owner") for n in FILTERS],
             *[("chat", n, nested, 'warns: .*write "ttl_seconds"') for n in writes],
             ("chat", "put", {"budget_tokens": 1}, 'warns: .*write "token_budget"'),
             ("chat", "purge", {"dry_run": True}, "fails: .*dry_run"),
             ("chat", "create", {"owner": {"a": 1}, "merge_metadata": {"a": None}}, "fails: owner"),
             ("client", "purge_contexts", {**org, "dry_run": True}, "fails: .*dry_run"),
-            ("client", "purge_contexts", {"owner": {"a": 1}, "metadata": None}, "fails: metadata"),
-            ("client", "preview_purge", {**org, "prefix": None}, "warns: .*prefix"),
+            ("client", "purge_contexts", {"owner": {"a": 1}, "metadata": {}}, "fails: metadata"),
+            ("chat", "put", {"owner": {"user": "u7"}}, 'warns: "owner" is ignored'),
             ("client", "create_token", {**org, "contexts": ["c"]}, "warns: .*ignores contexts"),
             ("client", "create_token", {"owner": {"a": 1}, "contexts": ["c"]}, "fails: .*not both"),
             ("client", "revoke_token", {"token": "t", "id": token["id"]}, "warns: .*ignores token"),
-            ("client", "contexts", {"metadata": None, "prefix": None}, "quiet"),
+            *[("chat", n, {"settings": {"owner": None}}, "fails: owner needs") for n in writes],
         ]:
             with self.subTest(name=name, options=options):
                 self.assertRegex(await self.outcome(self.method(of, name), **options), expected)
+
+    async def test_a_filter_that_is_none_fails(self) -> None:
+        filters = {"metadata", "prefix", "status", "updated_before", "except_metadata"}
+        filters |= {"context", "contexts"}
+        with mock.patch.object(Transport, "_retry", side_effect=AssertionError("it has sent one")):
+            for name in FILTERS | STRICT:
+                method = self.method("client", name)
+                for one in filters & inspect.signature(method).parameters.keys():
+                    result = await self.outcome(method, **{"metadata": {"org": "o"}, one: None})
+                    self.assertRegex(result, f"fails: {one} is None", name)
+                result = await self.outcome(method, metadata={"org": "o", "user": None})
+                self.assertRegex(result, r'fails: metadata\["user"\] is None', name)
+
+    async def test_a_token_gets_only_the_scopes_that_the_caller_names(self) -> None:
+        with mock.patch.object(Transport, "call") as call:
+            await done(self.client().create_token(["c"]))
+        self.assertNotIn(b"scopes", call.call_args.args[0].body)
+
+    async def test_a_user_sees_no_deleted_chat_or_side_request(self) -> None:
+        client, root = self.client(), str(uuid.uuid4())
+        owner = {"user": root}
+        mine = client.for_owner(owner)
+        ids = [f"{root}-deleted", *(f"{root}~fork-1-{n:012}" for n in range(2))]
+        for id in ids:
+            await done(client.get_or_create(id, owner=owner))
+        await done(mine.context(ids[0]).delete())
+        await done(mine.context(ids[2]).patch_metadata({"gateway_linked": True}))
+        for contexts in (mine.contexts, partial(client.contexts, owner=owner)):
+            self.assertEqual([one["id"] for one in await items(contexts())], [ids[1]])
+            everything = await items(contexts(status="all", fold=False, order="id"))
+            self.assertEqual([one["id"] for one in everything], ids)
+        self.assertEqual(len(await items(client.contexts(metadata=owner))), 3)
 
     async def test_misspelled_owner_of_an_existing_chat_warns_once(self) -> None:
         method = self.method("chat", "get_or_create")
@@ -172,10 +200,11 @@ class Asyncio(Blocking):
 
 
 class Session(unittest.IsolatedAsyncioTestCase):
-    def test_none_is_no_owner(self) -> None:
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", FastpacaWarning)
-            FastpacaSession("chat", AsyncClient(URLS), owner=None)
+    def test_a_missing_user_fails(self) -> None:
+        nobody: dict[str, Any]
+        for nobody in {"owner": None}, {"context": {"owner": None}}, {"client": None}:
+            with self.assertRaisesRegex(ValueError, "owner needs a value|client is None"):
+                FastpacaSession("chat", **nobody)
 
     async def test_mocked_client(self) -> None:
         for chat in mock.AsyncMock(), mock.AsyncMock(spec=AsyncContext, id="chat"):

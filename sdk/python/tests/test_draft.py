@@ -65,7 +65,7 @@ class Pace(unittest.TestCase):
         await store.draft.end()
 
     def test_a_reply_of_ten_seconds(self):
-        for store, want in (Store(followed=False), 23), (Store(followed=True), 203), (Store(), 203):
+        for store, want in (Store(followed=False), 23), (Store(followed=True), 203):
             with self.subTest(store.fields):
                 in_fake_time(self.reply(store))
                 self.assertAlmostEqual(store.requests, want, delta=1)

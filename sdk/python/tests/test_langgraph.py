@@ -367,7 +367,7 @@ class Saver(Case):
         for _ in range(5):
             result = self.ask(chat_graph(FastpacaSaver(self.client, serde=serde)), "top secret")
         self.assertEqual([one.content for one in result], ["top secret", "Yes."] * 5)
-        log = list(self.chat.messages())
+        log = list(self.chat.messages(live=False))
         self.assertNotIn("secret", str(log))
         self.assertEqual(sum(one["id"] == '["item"]' for one in log), 10)
 
@@ -397,7 +397,7 @@ class Window(Case):
                 self.assertEqual((prompt[0].type, prompt[-1].type), ("human", "tool"))
             self.assertEqual(len(state), 24)
             self.assertLess(len(prompt), 16)
-            log = [one for one in self.chat.messages() if one["role"] != "langgraph"]
+            log = [one for one in self.chat.messages(live=False) if one["role"] != "langgraph"]
             self.assertEqual(len(log), 24, "each message is stored once")
 
     def test_summary_and_foreign_messages(self):
@@ -467,7 +467,9 @@ class Window(Case):
         graph = chat_graph(self.saver)
         self.ask(graph, HumanMessage("Hello."))
         self.ask(graph, HumanMessage("word " * 2000))
-        self.assertGreaterEqual(max(one["token_count"] for one in self.chat.messages()), 2000)
+        self.assertGreaterEqual(
+            max(one["token_count"] for one in self.chat.messages(live=False)), 2000
+        )
         for turn in range(10):
             self.ask(graph, HumanMessage(f"Question {turn}"))
             window = self.chat.window(format="openai")
@@ -498,11 +500,12 @@ class Window(Case):
 
 
 class Options(Case):
-    def test_none_is_no_owner(self) -> None:
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            FastpacaSaver(self.client, owner=None)
-        self.assertEqual([w for w in caught if "owner" in str(w.message)], [])
+    def test_a_missing_user_fails(self) -> None:
+        self.assertRaisesRegex(ValueError, "owner needs", FastpacaSaver, self.client, owner=None)
+        self.assertRaisesRegex(ValueError, "client is None", FastpacaSaver, None)
+        saver = FastpacaSaver(self.client, context={"owner": None})
+        with self.assertRaisesRegex(ValueError, "owner needs"):
+            saver.get_tuple({"configurable": {"thread_id": "t"}})
 
     def test_mocked_client(self) -> None:
         saver = FastpacaSaver(mock.Mock(spec=type(self.client)))

@@ -183,7 +183,7 @@ class Budget(unittest.TestCase):
             put(restarted, parent, asked + pending)
             chat = self.client.context(restarted.context_id(parent["configurable"]["thread_id"]))
             self.assertEqual([one["id"] for one in chat.messages(live=True)], [*"qrab"])
-            self.assertEqual(len(json.dumps(list(chat.messages()))) // size, copies)
+            self.assertEqual(len(json.dumps(list(chat.messages(live=False)))) // size, copies)
             put(restarted, parent, asked)  # a run that drops the results
             self.assertEqual([one["id"] for one in chat.messages(live=True)], [*"qr"])
 
@@ -217,7 +217,7 @@ class Budget(unittest.TestCase):
         content = [{"type": "text", "text": "Grüße"}, {"type": "image_url", "image_url": url}]
         chat_graph(self.saver).invoke({"messages": [message_of(content)]}, self.config)
         # The conversation has one copy, and all checkpoints share another.
-        self.assertLess(len(json.dumps(list(self.chat.messages()))), 2.1 * len(url))
+        self.assertLess(len(json.dumps(list(self.chat.messages(live=False)))), 2.1 * len(url))
         history = list(FastpacaSaver(self.client).list(self.config))
         self.assertEqual(history[0].checkpoint["channel_values"]["messages"][0].content, content)
         first = history[-1].checkpoint["channel_values"]["__start__"]["messages"][0]

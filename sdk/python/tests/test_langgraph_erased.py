@@ -97,7 +97,7 @@ class Erased(unittest.TestCase):
                 self.begin({"configurable": {"thread_id": kind(str(uuid.uuid4()))}})
                 self.ask("SECRET")
                 self.fail_run(start_over, nested, durability)
-                self.assertNotIn("SECRET", json.dumps(list(self.chat.messages())))
+                self.assertNotIn("SECRET", json.dumps(list(self.chat.messages(live=False))))
                 self.assertEqual(self.ask("next"), ["new", "Yes.", "next", "Yes."])
 
     def test_the_new_thread_has_the_version_that_the_run_expects(self):
@@ -110,7 +110,7 @@ class Erased(unittest.TestCase):
 
         self.ask("SECRET")
         self.fail_run(start_over)
-        self.assertEqual({one.get("content") for one in self.chat.messages()}, {"Hello"})
+        self.assertEqual({one.get("content") for one in self.chat.messages(live=False)}, {"Hello"})
 
     def test_the_first_run_of_a_thread(self):
         self.fail_run(self.chat.purge)

@@ -146,6 +146,10 @@ class Owners(unittest.TestCase):
         for context in (settings_of, lenient):
             saver = self.saver(context)
             saver.get_tuple({"configurable": {"thread_id": id}})
-            saver.get_tuple({"configurable": {"thread_id": id, "user": None}})
+            nobody = {"configurable": {"thread_id": id, "user": None}}
+            if context is lenient:
+                saver.get_tuple(nobody)
+            else:
+                self.assertRaisesRegex(ValueError, "owner needs a value", saver.get_tuple, nobody)
             for call in calls_of(saver, id, "u8"):
                 self.assertRaisesRegex(FastpacaError, "no chat of this user", call)

@@ -66,7 +66,9 @@ class Purge(unittest.TestCase):
 
         rest = ["task", "step 1", "ok", "step 2", "ok", "step 3"]
         self.assertEqual(model.prompts, [["secret", "task"], rest[:3], rest[:5]])
-        self.assertEqual([one["content"] for one in chat.messages() if one.get("content")], rest)
+        self.assertEqual(
+            [one["content"] for one in chat.messages(live=False) if one.get("content")], rest
+        )
         state = FastpacaSaver(self.client).get(config)["channel_values"]["messages"]
         self.assertEqual([one.content for one in state], rest)
 

@@ -57,7 +57,9 @@ class Size(unittest.TestCase):
             for _ in range(turns - done - 1):
                 count, _ = self.turn(warm, "text " * 100)
             cold, _ = self.turn(graph(), "text " * 100)
-            log = sum(len(json.dumps(one, separators=(",", ":"))) for one in chat.messages())
+            log = sum(
+                len(json.dumps(one, separators=(",", ":"))) for one in chat.messages(live=False)
+            )
             memory = int(server_memory() - before)
             figures.append({"log": log, "memory": memory, "requests": count, "cold": cold})
             print(turns, "turns:", figures[-1], file=sys.stderr)

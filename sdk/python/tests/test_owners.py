@@ -101,8 +101,9 @@ class Owners(unittest.IsolatedAsyncioTestCase):
             ) as call:
                 self.assertEqual(await turn(checked, U7), "works")
             self.assertEqual(call.call_count, 1)
-        for other in (U8, {"user": None}):
-            self.assertEqual(await turn(chat, other), NOT_FOUND)
+        self.assertEqual(await turn(chat, U8), NOT_FOUND)
+        with self.assertRaisesRegex(ValueError, "owner needs a value"):
+            await turn(chat, {"user": None})
 
         await self.client().context(chat.id).purge()
         self.assertEqual(await turn(chat, U7), "works")
@@ -168,10 +169,6 @@ class Owners(unittest.IsolatedAsyncioTestCase):
         await outcome(chat.append, MESSAGE, create=True, settings={"owner": U7})
         info = await self.client().context(chat.id).info()
         self.assertEqual((info["last_seq"], info["metadata"]), (1, U7))
-
-    async def test_settings_whose_owner_is_none_warn(self) -> None:
-        chat = await self.new_chat(U7)
-        self.assertEqual(await outcome(chat.turn, MESSAGE, settings={"owner": None}), "warns")
 
     async def test_session_with_a_token_that_may_only_append(self) -> None:
         chat = await self.new_chat(U7)

@@ -23,7 +23,7 @@ import { Chat, open, refuse, type Turn } from './ai/turn.js';
 import { detachCutOff } from './ai/unfinished.js';
 import { rejectDryRun, rejectPreview } from './checks.js';
 import { FastpacaError } from './errors.js';
-import { notOwned, requireOwner, withOwnerFields, withoutOwner } from './owner.js';
+import { notOwned, requireOwner, withOwnerFields } from './owner.js';
 import { forPin, isPinned, pin, pinAtUpsert } from './pin.js';
 import { preconditionsIn } from './restrictions.js';
 import type { ContextConfig, Owner } from './types.js';
@@ -120,7 +120,7 @@ async function ensurePinned({ client, context }: Chat, options: ChatOptions): Pr
 function creation(method: string, chat: Chat, options: ChatOptions): ContextConfig | undefined {
   const { context, budgetTokens } = options;
   const ownership = ownershipOf(method, chat.client, options);
-  return settingsFor(budgetTokens, ownership ? withOwnerFields(context, ownership.fields) : withoutOwner(context));
+  return settingsFor(budgetTokens, ownership ? withOwnerFields(context, ownership.fields) : context);
 }
 
 /**

@@ -1,11 +1,11 @@
 /**
  * Checks the options and filters of all methods, so that none is dropped in silence. Types catch a wrong name only in a
- * literal. Most mistakes only warn, because programs share one object among methods, and have optional filters.
+ * literal. An unknown name only warns, because programs share one object among methods. A restriction without a value fails.
  */
 import { Deletions } from './deletions.js';
 import { CONFIG, DESTRUCTIVE, OPTIONS, SETTINGS, type Method } from './option-names.js';
-import type { Warn } from './owner.js';
-import { erases, isHonored, narrowFilter, rejectFlag, restrictionOf, withIfVersion } from './restrictions.js';
+import { requireGivenOwner, type Warn } from './owner.js';
+import { erases, isHonored, lacksValue, narrowFilter, rejectFlag, requireFilterValues, requireValues, restrictionOf, withIfVersion } from './restrictions.js';
 import { fold, rightSpelling } from './spelling.js';
 import type { CallOptions } from './transport.js';
 import type { ContextConfig, OwnedConfig, Owner } from './types.js';
@@ -35,6 +35,7 @@ export class Checks {
     const names = OPTIONS[method];
     if (erases(method)) rejectPreview(method, given, names);
     else if (DESTRUCTIVE.includes(method)) rejectDryRun(method, given, names);
+    requireFilterValues(method, given);
     const known = this.known(method, given, names, name => isHonored(method, name, (given as Fields)[name]));
     const options = withIfVersion(method, given, known);
     if (!('create' in names) || !isObject(options)) return options;
@@ -57,6 +58,7 @@ export class Checks {
       if (given) this.warn(method, `ignores a ${typeof given} in place of its options; pass an object`);
       return given;
     }
+    requireGivenOwner(given);
     const unknown = Object.keys(given).filter(name => !Object.hasOwn(names, name));
     if (unknown.length === 0) return given;
     for (const name of unknown) {
@@ -72,6 +74,9 @@ export class Checks {
   /** Checks the options of an adapter: its own `names`, and a client or the settings for one. */
   adapter(method: string, given: Fields, names: object): void {
     this.known(method, given, { ...names, client: 1, ...CONFIG });
+    requireGivenOwner(given.context);
+    // In place of a missing client from `forOwner`, the adapter would make one that reaches all users.
+    requireValues(method, given, ['client']);
     if (!given.client) return;
     for (const name of Object.keys(CONFIG)) {
       if (given[name] !== undefined) this.warn(method, `ignores "${name}", because it has a client; pass it to createClient()`);
@@ -81,8 +86,7 @@ export class Checks {
   /** Returns the settings of `create`, with the owner in their metadata. */
   creation(given: OwnedConfig): ContextConfig {
     const settings = this.settings('create', given);
-    if (lacksOwner(settings)) this.warn('create', `stores no owner, because it is ${settings.owner}; name the user, ${EXAMPLE}, or leave it out`);
-    if (settings.owner == null) return settings;
+    if (settings.owner === undefined) return settings;
     const metadata = withOwner(settings);
     rejectConflict(settings.owner, settings.mergeMetadata); // the server applies it last
     return { ...settings, metadata };
@@ -90,31 +94,32 @@ export class Checks {
 
   /** Returns the metadata that a list, search or feed must match. */
   filter(method: Method, given: Owned): Fields | undefined {
-    if (lacksOwner(given)) this.warn(method, `covers all users, because owner is ${given.owner}; name the user, ${EXAMPLE}, or leave it out`);
-    if (isObject(given.metadata) && Symbol.iterator in given.metadata) this.warn(method, 'cannot read a Map or array as metadata; pass a plain object');
-    const metadata = given.owner == null ? given.metadata : withOwner(given);
-    for (const [name, value] of Object.entries(metadata ?? {})) {
-      if (value == null) this.warn(method, `matches the text "${value}", because metadata.${name} has no value; leave it out, or use owner, which fails without one`);
+    if (isObject(given.metadata) && Symbol.iterator in given.metadata) {
+      throw new TypeError(`${method}() cannot read a Map or array as metadata, and has sent nothing; pass a plain object`);
     }
-    return metadata;
+    requireValues(method, given, method === 'search' ? ['metadata', 'context'] : ['metadata']);
+    requireFieldValues(method, 'metadata', given.metadata);
+    return given.owner === undefined ? given.metadata : withOwner(given);
   }
 
   /** Returns the metadata of the conversations that a token opens. */
   token(given: Owned & { contexts?: unknown }): Fields | undefined {
-    const metadata = 'owner' in given ? withOwner(given) : given.metadata;
+    requireValues('createToken', given, ['contexts']);
+    const metadata = this.filter('createToken', given);
     // The server rejects both together, but programs spread their adapter's options beside `contexts`.
-    if (given.owner && given.contexts != null) {
+    if (given.owner && given.contexts !== undefined) {
       this.warn('createToken', 'ignores "owner" beside "contexts"; check their owner with get(), or leave out "contexts"');
       return given.metadata;
-    }
-    for (const [name, value] of Object.entries(metadata ?? {})) {
-      if (isOmittedByJSON(value)) this.warn('createToken', `ignores metadata.${name}, which has no value, so the token opens more; use owner, which fails without one`);
     }
     return metadata;
   }
 
   /** Returns the filter of a purge, with the owner in its metadata. The server rejects every other mistake in it. */
   purge(method: Method, given: Owned, options: object | undefined): object {
+    requireFilterValues(method, given);
+    requireValues(method, given, ['metadata']);
+    requireFieldValues(method, 'metadata', given?.metadata);
+    requireFieldValues(method, 'exceptMetadata', (given as Fields)?.exceptMetadata);
     const filter: Owned = narrowFilter(method, given, options);
     if (!isObject(filter) || !('owner' in filter)) return filter;
     const { owner: _, ...rest } = filter;
@@ -173,8 +178,7 @@ export function isOmittedByJSON(value: unknown): boolean {
 
 function requestsSomething(name: string, value: unknown): boolean {
   if (fold(name) === 'dryrun') return Boolean(value);
-  // An undefined owner is usually a missing login.
-  return value !== undefined || name === 'owner';
+  return value !== undefined;
 }
 
 function remedy(method: string, name: string, names: string[]): string {
@@ -188,8 +192,11 @@ function remedy(method: string, name: string, names: string[]): string {
   return right ? `write "${right}"` : `it accepts ${names.join(', ') || 'none'}`;
 }
 
-function lacksOwner(given: Owned): boolean {
-  return isObject(given) && 'owner' in given && given.owner == null;
+/** Fails if a field of a filter has no value, as in { org, user: session?.user }. */
+function requireFieldValues(method: string, option: string, fields: Fields | undefined): void {
+  for (const [name, value] of Object.entries(fields ?? {})) {
+    if (value === null || isOmittedByJSON(value)) throw lacksValue(method, `${option}.${name}`);
+  }
 }
 
 /** Returns the metadata with the owner's fields. Fails unless the owner names a user. */

@@ -7,8 +7,17 @@ export function requireOwner(owner: Owner, { allowsNull = false } = {}): void {
   // Null can be a value, as in { user: 'u7', org: null }, but names nobody. Undefined usually means a missing login.
   const values: unknown[] = Object.values(owner ?? {}).filter(value => value !== null || !allowsNull);
   if (values.length === 0 || values.some(value => value === undefined || value === null)) {
-    throw new TypeError("owner needs a value for each field, as in { user: 'u7' }");
+    throw new TypeError("owner needs a value for each field, as in { user: 'u7' }; leave it out only for a call that may reach all users");
   }
+}
+
+/** Fails if options or settings have an `owner` without a user, as in { owner: session?.owner }. Leaving it out means no owner. */
+export function requireGivenOwner(given: unknown): void {
+  if (!('owner' in Object(given))) return;
+  const { owner } = given as { owner: Owner };
+  // Each call judges the other types itself. A saver's owner may be a function.
+  const hasOtherType = Boolean(owner) && typeof owner !== 'object';
+  if (!hasOtherType) requireOwner(owner, { allowsNull: true });
 }
 
 /**
@@ -44,13 +53,6 @@ export function withOwnerFields(given: OwnedConfig | undefined, owner: Owner): C
   return settings;
 }
 
-/** Removes an owner that names nobody, such as a guest's, so that the next call does not warn of it. */
-export function withoutOwner(settings: OwnedConfig | undefined): ContextConfig | undefined {
-  if (!settings || !Object.hasOwn(settings, 'owner')) return settings;
-  const { owner: _, ...rest } = settings;
-  return rest;
-}
-
 export function isOwner(value: unknown): value is Owner {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length > 0;
 }
@@ -76,10 +78,10 @@ export class Ownership {
 
   /** Returns undefined if a call names no owner, neither in its option nor in its settings. */
   static of(owner: Owner | undefined, settings: OwnedConfig | undefined, warn: Warn): Ownership | undefined {
+    requireGivenOwner(settings);
     const stated = settings?.owner;
     if (isOwner(stated)) return new Ownership(owner, stated, warn);
-    // An undefined owner is usually a missing login, as in { owner: session?.owner }.
-    if ('owner' in Object(settings)) warn("cannot check context.owner, which names nobody; pass fields, as in { user: 'u7' }");
+    if (stated !== undefined) warn("cannot check context.owner, which names nobody; pass fields, as in { user: 'u7' }");
     return owner === undefined ? undefined : new Ownership(owner, undefined, warn);
   }
 

@@ -5,7 +5,7 @@
 import type { Context } from './context.js';
 import type { Deletions } from './deletions.js';
 import { FastpacaError, hasCode } from './errors.js';
-import { Ownership, isOwner, requireOwner, type Warn } from './owner.js';
+import { Ownership, isOwner, requireGivenOwner, type Warn } from './owner.js';
 import { fold } from './spelling.js';
 import type { CallOptions } from './transport.js';
 import type { ContextInfo, Owner } from './types.js';
@@ -39,6 +39,25 @@ const ERASING = [...VERSIONED, ...SOFT_DELETES, 'purgeContexts', 'deleteThread',
 const REVERSIBLE = [...EDITS, ...SOFT_DELETES];
 /** A filter selects whole conversations. The purge of one message would change what it selects for the next. */
 const FILTERED = [...SOFT_DELETES, 'purge'];
+/** These select conversations by the fields of a filter. */
+const SELECTING = [...FILTERED, 'contexts', 'search', 'purgeContexts', 'previewPurge'];
+
+/** Fails if one of these options is passed without a value. Ignoring it would widen the call, as for a missing login. */
+export function requireValues(method: string, given: unknown, names: readonly string[]): void {
+  const fields: Fields = Object(given);
+  const missing = names.find(name => name in fields && fields[name] == null);
+  if (missing !== undefined) throw lacksValue(method, missing);
+}
+
+/** Is `requireValues` for the fields of a filter, in any spelling. */
+export function requireFilterValues(method: string, given: unknown): void {
+  if (!SELECTING.includes(method)) return;
+  requireValues(method, given, Object.keys(Object(given)).filter(name => FILTER_FIELDS.has(fold(name))));
+}
+
+export function lacksValue(method: string, name: string): TypeError {
+  return new TypeError(`${method}() has got no value for "${name}", and has sent nothing; pass a value, or leave it out`);
+}
 
 export function erases(method: string): boolean {
   return ERASING.includes(method);
@@ -77,8 +96,10 @@ export function preconditionsIn(options: object): Fields {
   return Object.fromEntries(entriesOf(options).filter(([name]) => PRECONDITIONS.has(fold(name))));
 }
 
-/** Returns the owners in the options. An undefined one is a guest's. */
+/** Returns the owners in the options. */
 function ownersIn(method: string, options: Fields | undefined): unknown[] {
+  requireGivenOwner(options);
+  requireGivenOwner(options?.['context']);
   // The settings of a rewrite are those of a write, which has its own check.
   const inSettings: unknown = method === 'rewrite' ? undefined : options?.['context']?.owner;
   return [options?.['owner'], inSettings].filter(owner => owner != null);
@@ -97,10 +118,7 @@ function ownersOfOne(method: string, options: Fields | undefined, warn: Warn): O
       continue;
     }
     requireFields(method, given);
-    // An undefined field may be optional, or a missing login. Like null, it matches only a conversation that lacks it.
-    const owner: Fields = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, value ?? null]));
-    requireOwner(owner, { allowsNull: true });
-    owners.push(owner);
+    owners.push(given);
   }
   return owners;
 }
@@ -213,7 +231,6 @@ export function narrowFilter(method: string, filter: Fields, options: Fields | u
   const owners: Owner[] = [];
   for (const owner of ownersIn(method, options)) {
     requireFields(method, owner);
-    requireOwner(owner, { allowsNull: true });
     owners.push(owner);
   }
   if (owners.length === 0) return filter;

@@ -154,7 +154,7 @@ class Run:
         seq = equal[-1].seq if equal else None
         if not seq or not is_missing(seq):
             return
-        stored = await anext(self._context.messages(from_seq=seq, page_size=1), None)
+        stored = await anext(self._context.messages(live=False, from_seq=seq, page_size=1), None)
         if stored and stored.get("erased"):
             raise ValueError(QUESTION_PURGED)
 

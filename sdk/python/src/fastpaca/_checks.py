@@ -1,7 +1,7 @@
 """Checks settings and filters, so that none is dropped in silence.
 
-Python itself rejects other unknown arguments. Most mistakes only warn, because programs pass None
-for an optional filter.
+Python itself rejects other unknown arguments. A restriction that is None fails, since ignoring
+it would widen the call, as for a missing login.
 """
 
 from __future__ import annotations
@@ -48,6 +48,7 @@ class Checks:
         is_info = "last_seq" in given
         for name in map(str, given):
             if name == "owner":
+                stated_owner(given)  # fails without a user
                 problem = '"owner" is ignored here; pass it to create, get or get_or_create'
             elif name in _SETTINGS or name == "id" or is_info:
                 continue
@@ -63,48 +64,37 @@ class Checks:
             self._warnings.once(f'"owner" in the settings names nobody; pass fields, {_EXAMPLE}')
         return owner
 
-    def creation(self, owner: Fields | None, settings: Settings) -> Settings:
+    def creation(self, owner: Fields, settings: Settings) -> Settings:
         """Returns the settings of `create`, with the owner in their metadata."""
         self.settings(settings)
-        if owner is None:
-            self._missing_owner("create() stores no owner")
-        if owner is None or owner is OMITTED:
+        if owner is OMITTED:
             return settings
         metadata = with_owner(owner, settings.get("metadata"))
         _reject_conflict(owner, settings.get("merge_metadata"))  # the server applies it last
         return {**settings, "metadata": metadata}
 
-    def filter(
-        self, method: str, owner: Fields | None, metadata: Fields | None
-    ) -> dict[str, object]:
-        """Returns the parameters for the metadata that a list, search or feed must match."""
-        if owner is None:
-            self._missing_owner(f"{method}() covers all users")
-        elif owner is not OMITTED:
-            metadata = with_owner(owner, metadata)
-        params = {}
-        for name, value in (metadata or {}).items():
-            if value is None:
-                self._warnings.once(
-                    f'{method}() ignores metadata["{name}"], which is None; leave it out, or use'
-                    " owner, which fails without a value"
-                )
-            params[f"metadata[{name}]"] = value
-        return params
-
-    def token(self, contexts: object, owner: Fields, metadata: Fields | None) -> Fields:
-        """Returns the field that says which conversations a token opens."""
+    def filter(self, owner: Fields, metadata: Fields, **others: object) -> dict[str, object]:
+        """Returns the parameters that select the conversations of a list, search or feed."""
+        params = _given(metadata=metadata, **others)
+        metadata = params.pop("metadata", {})
         if owner is not OMITTED:
-            if contexts is not None:
+            metadata = with_owner(owner, metadata)
+        return {**{f"metadata[{name}]": value for name, value in metadata.items()}, **params}
+
+    def token(self, contexts: object, owner: Fields, metadata: Fields) -> Fields:
+        """Returns the field that says which conversations a token opens."""
+        given = _given(contexts=contexts, metadata=metadata)
+        if owner is not OMITTED:
+            owned = with_owner(owner, given.get("metadata"))
+            if "contexts" in given:
                 raise ValueError("pass contexts or owner, not both")
-            return {"metadata": with_owner(owner, metadata)}
-        if metadata is None:
-            return {"contexts": contexts}
-        if contexts is not None:
+            return {"metadata": owned}
+        if "contexts" in given and "metadata" in given:
             self._warnings.once(
                 "create_token() ignores contexts, and opens all that match metadata; pass only one"
             )
-        return {"metadata": metadata}
+            del given["contexts"]
+        return given
 
     def revocation(self, token: str | None, id: str | None) -> Fields:
         """Returns the field that names the token to revoke."""
@@ -115,23 +105,30 @@ class Checks:
         return {"id": id}
 
     def purge(self, owner: Fields, **fields: Any) -> dict[str, object]:
-        """Returns the filter of a purge. The server rejects a None that remains in it."""
-        given = {name: value for name, value in fields.items() if value is not OMITTED}
+        """Returns the filter of a purge."""
+        given = _given(**fields)
         if owner is not OMITTED:
             # The owner's fields would hide this from the server.
             if "metadata" in given and not given["metadata"]:
                 raise ValueError("metadata is empty; leave it out to purge all that the owner has")
             given["metadata"] = with_owner(owner, given.get("metadata"))
-        for name in ("prefix", "status"):
-            if name in given and given[name] is None:
-                self._warnings.once(f"a purge ignores {name}=None; give a value, or leave it out")
-                del given[name]
         return given
 
-    def _missing_owner(self, effect: str) -> None:
-        self._warnings.once(
-            f"{effect}, because owner is None; name the user, {_EXAMPLE}, or leave it out"
-        )
+
+def _given(**restrictions: Any) -> dict[str, Any]:
+    """Returns the restrictions that were passed. Fails if one, or a field of one, is None."""
+    given = {name: value for name, value in restrictions.items() if value is not OMITTED}
+    for name, value in given.items():
+        require_value(name, value)
+        for field, inner in value.items() if isinstance(value, Mapping) else ():
+            require_value(f'{name}["{field}"]', inner)
+    return given
+
+
+def require_value(name: str, value: object) -> None:
+    """Fails for a restriction that is None."""
+    if value is None:
+        raise ValueError(f"{name} is None, so nothing was sent; pass a value, or leave it out")
 
 
 def reject_preview(method: str, options: object) -> None:

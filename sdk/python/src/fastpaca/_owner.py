@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping
-from typing import cast
+from typing import Any, cast
 
-from ._json import encode, plain
+from ._json import encode
 from .errors import FastpacaError
 from .types import ContextInfo, Settings
 
@@ -15,7 +15,10 @@ def stored_owner(owner: Mapping[str, object]) -> dict[str, object]:
     """Returns an owner as the metadata holds it: a UUID is a string there."""
     # Without a user, every context that lacks an owner would match.
     if not owner or any(value is None for value in owner.values()):
-        raise ValueError('owner needs a value for each field, as in {"user": "u7"}')
+        raise ValueError(
+            'owner needs a value for each field, as in {"user": "u7"}; leave it out only for a call'
+            " that may reach all users"
+        )
     stored: dict[str, object] = json.loads(encode(dict(owner)))
     return stored
 
@@ -58,9 +61,15 @@ def with_owner_fields(given: Settings | None, owner: Mapping[str, object]) -> Se
 
 
 def stated_owner(settings: object) -> dict[str, object]:
-    """Returns the owner that settings name, as the metadata holds it. It is empty without one."""
-    owner = settings.get("owner") if isinstance(settings, Mapping) else None
-    return plain(dict(owner)) if isinstance(owner, Mapping) else {}
+    """Returns the owner that settings name, as the metadata holds it. It is empty without one.
+
+    Fails for an owner without a user, as in {"owner": None}.
+    """
+    if not isinstance(settings, Mapping) or "owner" not in settings:
+        return {}
+    owner = settings["owner"]
+    has_other_type = bool(owner) and not isinstance(owner, Mapping)
+    return {} if has_other_type else stored_owner(owner)
 
 
 class Ownership:
@@ -84,6 +93,10 @@ class Ownership:
 
     def __bool__(self) -> bool:
         return bool(self.fields)
+
+    def arguments(self) -> dict[str, Any]:
+        """Returns the argument `owner` for `get_or_create`, if there is a required one."""
+        return {"owner": self.required} if self.required else {}
 
     def admits(self, info: ContextInfo) -> bool:
         """Reports whether the call may use this conversation."""

@@ -10,6 +10,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar
 
 from ._blocking import Blocking
+from ._checks import OMITTED
 from ._client import TIMEOUT, AsyncClient
 from ._context import AsyncContext
 from ._draft import AsyncDraft
@@ -279,7 +280,7 @@ class Client:
         return Context(run(self._core.get(id, owner)))
 
     def get_or_create(
-        self, id: Id, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]
+        self, id: Id, *, owner: Mapping[str, object] = OMITTED, **settings: Unpack[Settings]
     ) -> Context:
         """Returns the conversation with this id, and creates it with these settings if needed.
 

@@ -98,14 +98,15 @@ export async function claim(context: Context, ownership: Ownership | undefined, 
 /** Creates the conversation unless it exists, checks its owner, and returns the settings with that owner. */
 async function createAsOwner(context: Context, ownership: Ownership, config: ContextConfig | undefined): Promise<ContextConfig> {
   const settings = withOwnerFields(config, ownership.fields);
-  ownership.checkStated(await context.getOrCreate({ ...settings, owner: ownership.required }));
+  const { required } = ownership;
+  ownership.checkStated(await context.getOrCreate(required ? { ...settings, owner: required } : settings));
   return settings;
 }
 
 /** Creates the conversation unless it exists. Fails for another user's. */
 export async function ensure(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<void> {
   if (ownership) await createAsOwner(context, ownership, config);
-  else await context.getOrCreate({ ...config, owner: undefined });
+  else await context.getOrCreate(config);
 }
 
 /** Returns what a call answers, or undefined where the conversation or message does not exist. */

@@ -32,7 +32,7 @@ async function read(chat: Chat, seqs: number[]): Promise<Stored[]> {
   const wanted = new Set(seqs);
   const last = Math.max(...seqs);
   const bySeq = new Map<number, Stored>();
-  for await (const message of chat.context.messages<Stored & { erased?: boolean }>({ fromSeq: Math.min(...seqs), pageSize: PAGE })) {
+  for await (const message of chat.context.messages<Stored & { erased?: boolean }>({ view: 'log', fromSeq: Math.min(...seqs), pageSize: PAGE })) {
     if (wanted.has(message.seq) && !message.erased) bySeq.set(message.seq, message);
     if (message.seq >= last) break;
   }

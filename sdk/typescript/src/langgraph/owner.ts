@@ -5,7 +5,7 @@
  * creation. For existing threads it runs until its first result, and from then on only if a result has had `owner`.
  */
 import type { RunnableConfig } from '@langchain/core/runnables';
-import { Ownership, isOwner, type Warn } from '../owner.js';
+import { Ownership, type Warn } from '../owner.js';
 import type { OwnedConfig, Owner } from '../types.js';
 import type { Run } from './run.js';
 
@@ -49,7 +49,7 @@ export class Callers {
     const adopt = (result: OwnedConfig | undefined): Ownership | undefined => {
       hasSettings = true;
       if (result) this.note(config, result);
-      ownership = Ownership.of(required, ifComplete(result, warn), warn);
+      ownership = Ownership.of(required, result, warn);
       return ownership;
     };
     return {
@@ -89,11 +89,4 @@ function resultOf(settings: SettingsFunction, threadId: string, config: Runnable
   } catch {
     return undefined;
   }
-}
-
-/** Returns the settings unless a field of their owner is undefined. */
-function ifComplete(settings: OwnedConfig | undefined, warn: Warn): OwnedConfig | undefined {
-  if (!isOwner(settings?.owner) || !Object.values(settings.owner).includes(undefined as never)) return settings;
-  warn('cannot check context.owner, which lacks a value for this config; pass the user in every config');
-  return undefined;
 }

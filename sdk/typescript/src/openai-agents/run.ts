@@ -176,7 +176,7 @@ export class Run {
   private async requireQuestion(isMissing: (seq: number) => boolean): Promise<void> {
     for (const { seq } of this.question) {
       if (!seq || !isMissing(seq)) continue;
-      const { messages } = await this.context.page<{ erased?: boolean }>({ fromSeq: seq, pageSize: 1 });
+      const { messages } = await this.context.page<{ erased?: boolean }>({ view: 'log', fromSeq: seq, pageSize: 1 });
       if (messages[0]?.erased) throw new Error(QUESTION_PURGED);
     }
   }

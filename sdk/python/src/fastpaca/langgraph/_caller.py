@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from langchain_core.runnables import RunnableConfig
 
 from .._adapters import ownership_of
-from .._owner import Ownership, stated_owner
+from .._owner import Ownership
 from ..types import Settings
 from ._run import Run
 
@@ -118,8 +118,6 @@ class FunctionCaller(Caller):
         return self._adopt(settings)
 
     def _adopt(self, settings: object) -> Ownership:
-        if None in stated_owner(settings).values():
-            settings = {"owner": None}  # only warns
-        self._has_settings = True
         self._ownership = ownership_of(self._context, self._ownership.required, settings)
+        self._has_settings = True
         return self._ownership
