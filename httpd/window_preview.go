@@ -34,8 +34,12 @@ func (s *Server) servePreview(ctx *fasthttp.RequestCtx, w *work) error {
 		return err
 	}
 	began := time.Now()
+	w.ForFormat(q.request.Render.Format) // as the context will count once it has learned
 	list, err := s.previews.Read(&w.Op, request, began)
 	if err != nil {
+		return err
+	}
+	if err := q.applyContext(w); err != nil {
 		return err
 	}
 	head := appendInt(nil, `{"last_seq":`, w.View.Last)

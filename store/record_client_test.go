@@ -24,7 +24,7 @@ func TestAppendStoresTheRecordOfItsWindow(t *testing.T) {
 	httpdtest.OnEveryKindOfNode(t, func(t *testing.T, g *httpdtest.Rig) {
 		const messages = "/v1/contexts/c/messages"
 		g = g.With("key")
-		g.OK(201, "POST", messages+"?create=true", `{"context":{"token_budget":400,"policy":"budget"},"messages":[`+
+		g.OK(201, "POST", messages+"?create=true", `{"context":{"token_budget":400,"policy":`+unpinned+`},"messages":[`+
 			apiclient.Message("q1", "user", "My dog is called Biscuit.")+`,{"id":"a1","role":"assistant","content":"Noted.","token_count":339}]}`)
 		turn := g.OK(201, "POST", messages+"?window=true&record=true&format=openai&recall_tokens=60",
 			`{"message":`+apiclient.Message("q2", "user", "What is my dog called?")+`}`)

@@ -14,7 +14,7 @@ import (
 	"github.com/fastpaca/context-store/internal/testkit/apiclient"
 )
 
-const summarizePolicy = `{"token_budget":1000,"policy":{"strategy":"summarize"}}`
+const summarizePolicy = `{"token_budget":1000,"policy":{"strategy":"summarize","config":{"keep_first":0}}}`
 
 // claim returns nil if there is nothing to summarize.
 func (k keeper) claim(query string) *client.Claim {
@@ -43,7 +43,7 @@ func claimedSeqs(c *client.Claim) (seqs []int) {
 }
 
 func TestClaimStartsBeforeTheCut(t *testing.T) {
-	for _, settings := range []string{summarizePolicy, `{"token_budget":1000,"policy":{"strategy":"budget"}}`} {
+	for _, settings := range []string{summarizePolicy, `{"token_budget":1000,"policy":` + unpinned + `}`} {
 		k := newKeeper(t, settings)
 		k.talk(30)
 		require.NotContains(t, k.seqs(""), 1)
@@ -62,7 +62,7 @@ func TestClaimStartsBeforeTheCut(t *testing.T) {
 
 func TestClaimUnderThePolicySummarize(t *testing.T) {
 	k := newKeeper(t, summarizePolicy)
-	require.Contains(t, k.set(`{}`), `"policy":{"strategy":"summarize","config":{"keep":0.7}}`)
+	require.Contains(t, k.set(`{}`), `"policy":{"strategy":"summarize","config":{"keep":0.7,"keep_first":0}}`)
 	k.add(20, say("system", "Be brief."))
 	k.talk(3)
 	require.Nil(t, k.claim(""), "too little for a call")

@@ -8,7 +8,6 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/models"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -21,7 +20,6 @@ func (op *Op) BuildWindow(r *window.Request) error {
 	}
 	switch err := op.Window.Build(&op.View, op.pooledHistory(), r).(type) {
 	case nil:
-		op.warnOfDefaultBudget(r)
 		op.warnOfSlidingWindow()
 		return nil
 	case *window.BudgetError:
@@ -65,8 +63,8 @@ func (op *partCounter) PartTokens(m *message.Message, part int) int {
 	return m.TokensWith(part, e.Count, message.MediaCost{Unknown: op.store.MediaTokens, Images: images})
 }
 
-// maxWarnings bounds the contexts that a process warns about. An application that forgets the
-// budget forgets it in all of its contexts, so further lines would say nothing new.
+// maxWarnings bounds the contexts that a process warns about. An application gives all of its
+// contexts the same settings, so further lines would say nothing new.
 const maxWarnings = 100
 
 // warnings remembers the contexts about which one warning has been logged.
@@ -102,27 +100,8 @@ func (c *warnings) add(id []byte) bool {
 	return true
 }
 
-// warnOfDefaultBudget logs the first window of a context that lacks messages because nobody has
-// chosen a budget. Contexts do not record that choice, so one that asks for exactly the built-in
-// budget is reported, too.
-func (op *Op) warnOfDefaultBudget(r *window.Request) {
-	if op.View.Ext.Config.TokenBudget != state.DefaultTokenBudget || r.Budget > 0 || r.Whole || r.Claim {
-		return
-	}
-	// With another default, the context must have asked for this budget.
-	if op.store.ContextDefaults().TokenBudget != state.DefaultTokenBudget {
-		return
-	}
-	if !op.Window.IsCut() || !op.store.cutWarnings.add(op.ID) {
-		return
-	}
-	op.store.Logger.Line(ops.LevelWarn, "default_budget_cut").Bytes("context_id", op.ID).Uint("token_budget", state.DefaultTokenBudget).
-		Send(`the model does not get all messages of a context that has the default budget; PUT the context with ` +
-			`{"token_budget":100000,"policy":{"strategy":"budget"}}, or set FASTPACA_DEFAULT_TOKEN_BUDGET and FASTPACA_DEFAULT_POLICY for new ones`)
-}
-
 // warnOfSlidingWindow logs the first window of a context whose start moves with each message. The
-// default policy does that in long chats, and the provider then charges the full price for every
+// policy last_n does that in long chats, and the provider then charges the full price for every
 // request.
 func (op *Op) warnOfSlidingWindow() {
 	if !op.Window.Slides() || !op.store.slideWarnings.add(op.ID) {
@@ -131,5 +110,5 @@ func (op *Op) warnOfSlidingWindow() {
 	policy := &op.View.Ext.Config.Policy
 	op.store.Logger.Line(ops.LevelWarn, "window_slides").Bytes("context_id", op.ID).Str("policy", policy.Name()).Uint("limit", uint64(policy.Limit)).
 		Send(`the policy drops the oldest message with each new one, so the provider's prompt cache never holds; ` +
-			`PUT the context with {"policy":"budget"}, or set FASTPACA_DEFAULT_POLICY=budget for new ones`)
+			`PUT the context with {"policy":"budget"}`)
 }

@@ -164,7 +164,7 @@ func TestContractCases(t *testing.T) {
 	for _, text := range cases {
 		title, script, _ := strings.Cut(text, "\n")
 		t.Run(title, func(t *testing.T) {
-			r := &contractRun{keeper: newKeeper(t, `{}`)}
+			r := &contractRun{keeper: newKeeper(t, `{"token_budget":8000,"policy":"last_n"}`)}
 			for line := range strings.Lines(script) {
 				line = strings.TrimSpace(line)
 				if line != "" && !strings.HasPrefix(line, "#") {

@@ -23,7 +23,7 @@ func longChat(t *testing.T, policy string) *httpdtest.Rig {
 }
 
 func TestRewriteOfCutMessagesKeepsTheSummary(t *testing.T) {
-	for _, policy := range []string{`{"strategy":"budget"}`, `{"strategy":"last_n","config":{"limit":4}}`} {
+	for _, policy := range []string{unpinned, `{"strategy":"last_n","config":{"limit":4}}`} {
 		g := longChat(t, policy)
 		g.OK(200, "POST", "/v1/contexts/c/summaries", `{"through_seq":10,"messages":[`+apiclient.Message("s", "user", "S")+`]}`)
 		g.OK(200, "POST", "/v1/contexts/c/rewrite", `{"from":"13","messages":[`+apiclient.Message("n", "user", "new")+`]}`)

@@ -25,7 +25,7 @@ func TestOpenCallsOnEveryRoute(t *testing.T) {
 	require.Regexp(t, answered, g.OK(201, "POST", chat+"/messages"+query+"&window=true", question))
 	for _, more := range []string{"", "&since=", "&recall_tokens=100", "&scope=all", "&shorten_results=true"} {
 		require.Regexp(t, answered, g.OK(200, "GET", chat+"/context"+query+more, ""))
-		require.NotContains(t, g.OK(200, "GET", chat+"/context?format=openai"+more, ""), "tool_calls")
+		require.NotContains(t, g.OK(200, "GET", chat+"/context?format=openai&open_calls=drop"+more, ""), "tool_calls")
 	}
 	require.Regexp(t, `"seqs":\[1,2,2,3\].*"left_out":\[\]`, g.OK(200, "GET", chat+"/context"+query+"&explain=true", ""))
 	require.NotContains(t, g.OK(200, "GET", chat+"/messages", ""), "may have run")

@@ -123,7 +123,8 @@ func (d *derived) swappedSummary(room uint64) bool {
 	}
 	p := &e.Config.Policy
 	tokens := v.Cum(last)
-	wasWhole := tokens <= room && !e.Config.Exceeded(e.Usage.Theirs(tokens)) && !p.Reduces() && p.First == 0
+	pins := p.First > 0 && !p.PinIsDefault // a default pin does not stay beside such a summary
+	wasWhole := tokens <= room && !e.Config.Exceeded(e.Usage.Theirs(tokens)) && !p.Reduces() && !pins
 	if !wasWhole || e.Edited != nil {
 		return false
 	}

@@ -38,10 +38,11 @@ type candidates struct {
 func optionsOf(v *state.View) selector.Options {
 	p := &v.Ext.Config.Policy
 	return selector.Options{
-		Retention: selector.Retention(p.Retention),
-		GridPPB:   p.GridPPB(),
-		Skew:      v.Cuts().Skew,
-		Origin:    v.Ext.Origin(),
+		Retention:    selector.Retention(p.Retention),
+		PinIsDefault: p.PinIsDefault,
+		GridPPB:      p.GridPPB(),
+		Skew:         v.Cuts().Skew,
+		Origin:       v.Ext.Origin(),
 	}
 }
 

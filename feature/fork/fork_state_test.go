@@ -37,7 +37,7 @@ func served(g *apiclient.Client, id, query string) string {
 func TestForkKeepsUsageReports(t *testing.T) {
 	for _, rules := range []uint32{state.ServedRules, state.NewestRules} {
 		g := httpdtest.NewAt(t, rules)
-		g.OK(201, "PUT", "/v1/contexts/c", `{"token_budget":2000,"policy":{"strategy":"budget"}}`)
+		g.OK(201, "PUT", "/v1/contexts/c", `{"token_budget":2000,"policy":{"strategy":"budget","config":{"keep_first":0}}}`)
 		for i := range 80 {
 			role := []string{"user", "assistant"}[i%2]
 			g.OK(201, "POST", "/v1/contexts/c/messages", `{"message":`+apiclient.Message(strconv.Itoa(i+1), role, strings.Repeat("x", 172))+`}`)

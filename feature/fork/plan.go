@@ -1,6 +1,7 @@
 package fork
 
 import (
+	"cmp"
 	"hash/fnv"
 	"net/http"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
@@ -90,8 +92,9 @@ func (c *copier) create() (*copied, error) {
 		metadata = c.want.Metadata
 	}
 	settings := c.described.Settings.With("metadata", c.appendMetadata(nil, metadata))
+	origin := core.Origin{DefaultBudget: true, Copies: cmp.Or(c.described.Defaults, store.CopiesEarlier)}
 	// If it exists, another node has begun the same copy, or another client has taken the id.
-	if err := c.fork.Ensure(c.jobs.ctx, core.Settings{Fields: settings, DefaultBudget: true}); err != nil {
+	if err := c.fork.Ensure(c.jobs.ctx, core.Settings{Fields: settings, Origin: origin}); err != nil {
 		return nil, err
 	}
 	there, err := c.target()

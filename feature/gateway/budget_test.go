@@ -127,9 +127,8 @@ func TestGatewayBudget(t *testing.T) {
 			g.talk(path, id, "auto", doc{"model": "claude-x"}, nil, "CONTRACT"+filler(12_000), "And section 2?")
 			require.Len(g.T, g.read(), 3)
 			info := g.OK("GET", "/v1/contexts/"+id, nil).Fields()
-			require.Equal(g.T, "100000 budget anthropic:claude-x",
+			require.Equal(g.T, "100000 budget auto:anthropic:claude-x",
 				fmt.Sprint(info.Number("token_budget"), " ", info.Object("policy").Text("strategy"), " ", info.Text("token_estimator")))
-			require.EqualValues(g.T, 8000, g.OK("PUT", "/v1/contexts/other-"+id, nil).Fields().Number("token_budget"))
 		})
 		g.sample("too-large", func(g *rig, path, id string) {
 			model := doc{"model": "1000 " + id}
@@ -204,7 +203,7 @@ func TestGatewayBudget(t *testing.T) {
 			require.Equal(g.T, 422, g.Do("POST", path, conversation(path, more, "b"), "X-Fastpaca-Context", id).Status)
 		})
 		g.sample("counted", func(g *rig, path, id string) {
-			g.OK("PUT", "/v1/contexts/"+id, doc{"token_budget": 2000, "policy": doc{"strategy": "budget"}})
+			g.OK("PUT", "/v1/contexts/"+id, doc{"token_budget": 2000, "policy": doc{"strategy": "budget", "config": doc{"keep_first": 0}}})
 			var res testnode.Result
 			for i := range 15 {
 				_, res = g.ask(path, id, "auto", nil, fmt.Sprint(i, filler(300)))
@@ -218,7 +217,8 @@ func TestGatewayBudget(t *testing.T) {
 			}
 		})
 		g.sample("recall", func(g *rig, path, id string) {
-			g.OK("PUT", "/v1/contexts/"+id, doc{"token_budget": 1000, "policy": doc{"strategy": "budget"}})
+			g.OK("PUT", "/v1/contexts/"+id, doc{"token_budget": 1000})
+			g.ask(path, id, "auto", nil, "Hello.")
 			g.ask(path, id, "auto", nil, "My locker code is TULIP.")
 			for range 8 {
 				g.ask(path, id, "auto", nil, filler(200))

@@ -97,8 +97,8 @@ func TestPhotosAreStoredAtThePriceOfTheRequestsModel(t *testing.T) {
 				g.showPhotos(path, id, model, []doc{photoQuestion(path, i)})
 			}
 			g.OK("POST", contextPath(id)+"/messages", doc{"message": photoQuestion(path, 9)})
-			g.hasPhotoCounts(g.Live(id), patchPrice, tilePrice, 4784, tilePrice, patchPrice, patchPrice, tilePrice)
-			require.Equal(t, "openai", g.OK("GET", contextPath(id), nil).Body()["token_estimator"])
+			g.hasPhotoCounts(g.Live(id), patchPrice, tilePrice, 4784, 4784, patchPrice, patchPrice, tilePrice)
+			require.Equal(t, "auto:openai", g.OK("GET", contextPath(id), nil).Body()["token_estimator"])
 		})
 		g.each("estimator", func(g *rig, path, id string) {
 			g.OK("PUT", contextPath(id), doc{"token_estimator": "tiktoken:gpt-6-astra"})

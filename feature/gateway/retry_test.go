@@ -50,7 +50,9 @@ func imagePart(path, url string) doc {
 
 func TestGatewayOutlivesErrorsOfAnyWording(t *testing.T) {
 	suite.Sequential(t)
-	withGateway(t, nil, func(t *testing.T, g *rig) {
+	// A pinned first question would take the room of a recent one.
+	unpinned := map[string]string{"FASTPACA_DEFAULT_POLICY": `{"strategy":"budget","config":{"keep_first":0}}`}
+	withGateway(t, unpinned, func(t *testing.T, g *rig) {
 		for status, text := range map[int]string{
 			400: "Range of input length should be [1, 4000]", 413: "Request Entity Too Large", 422: "no",
 			429: "Request too large for m on tokens per min (TPM): Limit 4000, Requested 4100.",

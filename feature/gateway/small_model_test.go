@@ -107,9 +107,13 @@ func TestSmallModelNeedsNoSetting(t *testing.T) {
 					begin(g, server.path, id)
 					rejected := g.serveSmallModel(server)
 					small := doc{"model": "small"}
+					recent := 3
+					if !strings.Contains(server.body, "LIMIT") {
+						recent = 2 // a guess may be less than half of the limit, after a request just above it
+					}
 					for i := range 20 {
 						g.ask(server.path, id, "auto", small, fmt.Sprint("question ", i, filler(500)))
-						require.True(t, strings.Contains(g.body(), fmt.Sprint("question ", max(i-3, 0), " ")), "turn %d lacks the recent ones", i)
+						require.True(t, strings.Contains(g.body(), fmt.Sprint("question ", max(i-recent, 0), " ")), "turn %d lacks the recent ones", i)
 					}
 					call, output := readStep(server.path, "c1", "HEAD"+filler(20_000)+" TAIL")
 					small[listField(server.path)] = []doc{user("Read the log."), call, output}

@@ -76,7 +76,7 @@ func TestNewContextGetsOnlyAnEstimatorThatItsLeaderKnows(t *testing.T) {
 			require.NoError(t, err, way)
 			require.NoError(t, x.commit([][]byte{[]byte(`{"role":"assistant","content":"A"}`)}, 0), way)
 			require.Equal(t, want, string(l.created.Get("token_estimator")), way)
-			require.EqualValues(t, defaultBudget, l.created.Number("token_budget"), way)
+			require.EqualValues(t, 100_000, l.created.Number("token_budget"), way)
 		}
 	}
 }

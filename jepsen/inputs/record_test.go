@@ -63,6 +63,7 @@ func recordLog(t *testing.T, version uint32, seed uint64) [][]byte {
 	if seed%2 == 1 {
 		r.purgeByAge("c")
 	}
+	require.NoError(t, r.failed, "seed %d", seed)
 	purgeTurn(t, r)
 	purgeUnread(t, r)
 	if seed%10 == 0 {

@@ -91,7 +91,7 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	c := &m.cmd
 	v := &m.view
 	ctx.log.Pending(v)
-	if !m.admit(ctx, v, res) {
+	if !m.admit(ctx, v, res) || !m.admitLogOnly(v.Ext, res) {
 		return false
 	}
 	before := ctx.log.Bytes()
@@ -111,8 +111,9 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	ctx.log.SealVersion(h.LiveFrom, h.Used, cut)
 	var ext *Ext
 	keep := m.rules.Load() >= RulesKeep
-	if k.window.Head != old.Head || k.tally != old.Tally || keep && k.cuts != old.cuts(h.LiveFrom) {
+	if k.window.Head != old.Head || k.tally != old.Tally || keep && k.cuts != old.cuts(h.LiveFrom) || old.MessageMs != 0 {
 		next := *old
+		next.MessageMs = 0
 		next.Head = k.window.Head
 		next.Tally = k.tally
 		if keep {
@@ -124,6 +125,9 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	k.window = ring.Window{} // it would keep the head in memory
 	ctx.log.Publish(h, ext)
 	m.grown(ctx, before)
+	if c.clauses.logOnly > 0 {
+		m.removeLogOnly(ctx, res)
+	}
 	m.remember(ctx, res)
 	return true
 }

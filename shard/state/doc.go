@@ -13,6 +13,7 @@
 //	rules.go          why a newer build does not change the effect of a command by itself
 //	context.go        one conversation, and the View that readers get of it
 //	tallying.go       what Apply keeps of a window; package window derives the rest
+//	clauses.go        what a command may carry beside its own effect
 //	policy_*.go       policies, and what a context remembers about its cuts
 //	legacy_*.go       how Apply calls the frozen selectors, for versions 0 to 3
 //	snapshot_*.go     the state as a file

@@ -57,3 +57,13 @@ package state
 //
 // Version 8 adds nothing to commands and backups. The next snapshot of a large shard moves its index to
 // the cold tier, in parts (parts.go).
+//
+// Version 9 needs no migration: a context adopts the current defaults with its next write (adoption.go). It adds:
+//
+//   - to commands, clauses (clauses.go), and the mark of current defaults (policy_defaults.go);
+//   - to a policy, the bit for a pin that is a default (command.go);
+//   - to the budget in a snapshot or a backup, the bits of its Stage (policy_config.go);
+//   - to a context there, the key of its fingerprints and the time of its newest message (snapshot_more.go).
+//     The index entry of an idle context has that time too (snapshot_cold.go);
+//   - to the receipt of a purge, whether a client has requested it (erasures.go);
+//   - to exports, the field "defaults" (adoption.go).

@@ -106,8 +106,8 @@ func (c *command) decodeImportState(b []byte) error {
 		return errFlags
 	}
 	c.timeMs = int64(r.U64())
-	idLen, zero, count := int(r.U16()), r.U16(), int(r.U32())
-	if c.id = r.Take(idLen); !r.Bad && (idLen == 0 || zero != 0) {
+	idLen, _, count := int(r.U16()), r.U16(), int(r.U32()) // decode has read the clauses
+	if c.id = r.Take(idLen); !r.Bad && idLen == 0 {
 		return errValue
 	}
 	s := &ImportedState{Version: r.U64(), UpdatedMs: int64(r.U64())}
@@ -261,10 +261,13 @@ func (m *Machine) importSummary(ctx *Context, h ring.Header, res *Result) {
 	m.replaceWindow(ctx, h, w, Compaction{From: min(1, s.Through), To: s.Through}, res)
 }
 
-// AppendState appends the fields "summary", "usage", "ttl_renewed_at", "tally" and "purged_ids"
+// AppendState appends the fields "defaults", "summary", "usage", "ttl_renewed_at", "tally" and "purged_ids"
 // of an export, each after a comma, if the context has them.
 func (v *View) AppendState(dst []byte) []byte {
 	e := v.Ext
+	if defaults := e.Config.ExportedDefaults(); defaults != "" {
+		dst = appendString(append(dst, `,"defaults":`...), defaults)
+	}
 	if e.HasSummary() {
 		var head ring.Head
 		if e.Head != nil {

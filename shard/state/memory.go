@@ -42,10 +42,13 @@ func extBytes(e *Ext) int64 {
 	}
 	n += e.Edited.bytes() + 16*int64(len(e.Stops)+len(e.Erased)+len(e.PurgedIDs))
 	n += int64(sealedPrintSize * len(e.Prints))
+	if e.PrintKey != nil {
+		n += int64(len(e.PrintKey))
+	}
 	if e.Edits != nil {
 		n += int64(unsafe.Sizeof(ring.Edits{})) + int64(e.Edits.Len()+len(e.Edits.Moved))*int64(unsafe.Sizeof(ring.Range{}))
 	}
-	if n == 0 && !e.Tombstoned && e.MetadataVersion+e.Born+e.TTLSeconds == 0 && e.Tally == (Tally{}) {
+	if n == 0 && !e.Tombstoned && e.MetadataVersion+e.Born+e.TTLSeconds == 0 && e.MessageMs == 0 && e.Tally == (Tally{}) {
 		return 0
 	}
 	return n + int64(unsafe.Sizeof(Ext{}))

@@ -90,6 +90,9 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		ext.PurgedIDs = old.withPurgedID(c.key, seqs[len(seqs)-1].To)
 	}
 	ext.Prints = old.withPrints(c.prints)
+	if key := c.clauses.printKey; key != nil {
+		ext.PrintKey = new(PrintKey(key))
+	}
 	ctx.log.Erase(seqs, m.keeper().erase) // first, since it fails if a body cannot be read
 	ctx.keys.Load().forget(seqs, inSummary)
 	m.publish(ctx, h, old, &ext)
@@ -115,7 +118,7 @@ func (m *Machine) admitPurge(v *ring.View[Ext], seqs []ring.Range, res *Result) 
 	switch {
 	case c.born != v.Ext.Born:
 		res.Code = CodeNotFound
-	case !c.summary.fits(v):
+	case !c.summary.fits(v), !v.Ext.acceptsPrintKey(c.clauses.printKey):
 		res.conflict(ConflictEdited)
 	case len(seqs) == 0 && c.summary.empty():
 		// Before if_version: the retry of a purge finds the version that the purge itself made.

@@ -9,8 +9,8 @@ import (
 )
 
 // SealedPrint is the encrypted fingerprint of a purged message, by which the gateway recognizes a
-// copy that a client resends. It is opaque here, and its key is in no file of the store. Exports,
-// forks and the archive do not have it. In a purge of messages and in a snapshot, from RulesTally
+// copy that a client resends. It is opaque here. Its key is in no file of the store, unless that is
+// a PrintKey. Exports, forks and the archive do not have it. In a purge of messages and in a snapshot, from RulesTally
 // on:
 //
 //	prints: n u32 | n times (seq u64 | sealed [48])      ascending by seq
@@ -38,6 +38,21 @@ func WithPrints(cmd []byte, prints []SealedPrint) []byte {
 	}
 	addFlag(cmd, flagPrints)
 	return appendPrints(cmd, prints)
+}
+
+// PrintKey is a random key for the prints of one context, in a store that has no lasting secret. It goes
+// wherever they go, and is erased with the context.
+type PrintKey [32]byte
+
+// WithPrintKey makes cmd, a complete purge of messages, store the key of its prints. It gets ConflictEdited if a
+// concurrent purge has stored another one.
+func WithPrintKey(cmd []byte, key *PrintKey) []byte {
+	return endClause(append(cmd, key[:]...), len(cmd), clausePrintKey)
+}
+
+// acceptsPrintKey reports whether the context can have this key, which may be nil.
+func (e *Ext) acceptsPrintKey(key []byte) bool {
+	return key == nil || e.PrintKey == nil || *e.PrintKey == PrintKey(key)
 }
 
 // PrintOf returns the print of a purged message, or nil.

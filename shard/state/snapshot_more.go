@@ -29,6 +29,8 @@ import (
 //	prior:    u64                              Ext.PriorVersion
 //	renewed:  i64                              Ext.RenewedMs; from RulesKeep on
 //	prints:   see purged_prints.go             Ext.Prints; from RulesTally on
+//	print key: [32]                            Ext.PrintKey; from RulesDefaults on
+//	message:  i64                              Ext.MessageMs; from RulesDefaults on
 //	entry:    u64                              Context.entry; from RulesLive on
 //	due:      i64                              dueFrom, derived; from RulesKeep on
 //
@@ -52,6 +54,8 @@ const (
 	morePrior     = 21
 	moreRenewed   = 22
 	morePrints    = 23
+	morePrintKey  = 24
+	moreMessage   = 25
 
 	moreEntry = 32 // behind all that appendMore appends
 	moreDue   = 33
@@ -120,6 +124,12 @@ func appendMore(dst []byte, x *Ext) []byte {
 	}
 	if len(x.Prints) > 0 {
 		dst = appendPrints(appendMember(dst, morePrints, 4+sealedPrintSize*len(x.Prints)), x.Prints)
+	}
+	if x.PrintKey != nil {
+		dst = append(appendMember(dst, morePrintKey, len(x.PrintKey)), x.PrintKey[:]...)
+	}
+	if x.MessageMs != 0 {
+		dst = binary.LittleEndian.AppendUint64(appendMember(dst, moreMessage, 8), uint64(x.MessageMs))
 	}
 	return dst
 }
@@ -205,6 +215,11 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			x.RenewedMs = int64(v.U64())
 		case tag == morePrints:
 			x.Prints = decodePrints(&v)
+		case tag == morePrintKey:
+			x.PrintKey = new(PrintKey)
+			copy(x.PrintKey[:], v.Take(len(x.PrintKey)))
+		case tag == moreMessage:
+			x.MessageMs = int64(v.U64())
 		case tag == moreEntry:
 			entry = v.U64()
 		case tag == moreDue:

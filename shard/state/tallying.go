@@ -45,9 +45,25 @@ func (m *Machine) tallyOf(e *Ext, w ring.Window) tally.Tally {
 		Window:        w,
 		Origin:        e.Origin(),
 		Pins:          int(e.Config.Policy.First),
+		DefaultPinMax: e.defaultPinMax(),
 		KeepsQuestion: m.rules.Load() >= RulesContract,
 		FindsReply:    m.rules.Load() >= RulesAge,
 	}
+}
+
+// defaultPinMax returns tally.Tally.DefaultPinMax.
+func (e *Ext) defaultPinMax() uint64 {
+	if !e.Config.Policy.PinIsDefault {
+		return 0
+	}
+	return max(e.Room(e.Config.TokenBudget)/2, 1)
+}
+
+// DefaultPinTokens is tally.Tally.DefaultPinTokens.
+func (v *View) DefaultPinTokens() uint64 {
+	e := v.Ext
+	t := tally.Tally{Tail: &v.Tail, Window: v.Stored(), Origin: e.Origin(), Pins: int(e.Config.Policy.First), DefaultPinMax: e.defaultPinMax()}
+	return t.DefaultPinTokens()
 }
 
 // previousShare is the part of the budget that PreviousRoom allows.

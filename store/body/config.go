@@ -2,6 +2,7 @@ package body
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
@@ -144,7 +145,7 @@ func (p *Parser) estimator(v []byte) (string, *Error) {
 		return "", refuse(InvalidContextConfig,
 			`field "token_estimator" must have at most `+strconv.Itoa(state.EstimatorMax)+` bytes`)
 	}
-	if err := tokenize.Check(name); err != nil {
+	if err := tokenize.Check(strings.TrimPrefix(name, state.LearnedPrefix)); err != nil {
 		return "", refuse(InvalidContextConfig, `field "token_estimator" is not known: `+err.Error())
 	}
 	return name, nil

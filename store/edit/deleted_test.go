@@ -184,7 +184,7 @@ func TestSummaryIsReplacedAndPurged(t *testing.T) {
 		c.Post("/summaries", summary("t1", ""), 409)
 		c.Post("/summaries", summary("t1", `,"if_version":1`), 409)
 		c.Post("/summaries", summary("t1", `,"if_version":2`), 200)
-		require.Equal(t, []string{"t1", "m3"}, c.Window())
+		require.Equal(t, []string{"t1", "m1", "m3"}, c.Window(), "the first message is pinned")
 
 		c.Post("/summaries/purge?if_version=2", "", 409)
 		for range 2 {

@@ -83,6 +83,9 @@ func (l *List) addTo(op *store.Op, body *Request) error {
 	if !body.History {
 		config := op.View.Ext.Config
 		settings := state.Defaults{TokenBudget: config.TokenBudget, Policy: config.Policy}
+		if body.Summaries > 0 && settings.Policy.PinIsDefault { // the first user message is in a summary
+			settings.Policy.First, settings.Policy.PinIsDefault = 0, false
+		}
 		settings.Policy.First += uint32(body.Summaries)
 		cmd = settings.AppendTo(cmd)
 		op.View.Reset()

@@ -8,7 +8,7 @@ import (
 )
 
 // A turn may amend the stored history before its model is called, so that the window follows the
-// client's history. That is the only write of Begin, and a repeated Begin finds nothing left to write.
+// client's history. Apart from Op.Adopt, that is the only write of Begin, and a repeated Begin finds nothing left to write.
 // prompts.go finds the outdated system messages, and changes.go what a user has deleted or edited.
 
 // AnyIncarnation is the Request.Amends of a caller that may write to the context whoever owns it.
@@ -140,11 +140,15 @@ func summaryReach(v *state.View) (summarized, claimed uint64) {
 	return summarized, claimed
 }
 
+// mayWrite reports whether Begin may change the context.
+func (t *planner) mayWrite() bool {
+	return !t.ReadOnly && (t.Amends == AnyIncarnation || t.Amends == t.out.Incarnation)
+}
+
 // commitAmendment reports whether it has stored a. A turn does not fail for want of that, as on a full
 // disk or beside another edit: the next one finds the same changes.
 func (t *planner) commitAmendment(log *storedLog, a *amendment) (stored bool, err error) {
-	mayWrite := t.Amends == AnyIncarnation || t.Amends == t.out.Incarnation
-	if t.ReadOnly || !mayWrite || len(a.hidden)+len(a.edited) == 0 {
+	if !t.mayWrite() || len(a.hidden)+len(a.edited) == 0 {
 		return false, nil
 	}
 	compared := t.op.View

@@ -31,7 +31,7 @@ func (t *planner) isLoopAfterDialogue() bool {
 	return served > resent
 }
 
-// widenForLoop builds the window again with room for the whole request, if only the gateway's default
+// widenForLoop builds the window again with room for the whole request, if only the built-in
 // budget has cut it. That budget bounds what the store adds. The model's limit still applies.
 func (t *planner) widenForLoop(r *window.Request) error {
 	if !t.hasMoreRoom() {

@@ -9,6 +9,9 @@ import (
 type Options struct {
 	Retention
 	Files Files
+	// PinIsDefault limits First to a message of at most half the ceiling, which no summary precedes
+	// without covering it.
+	PinIsDefault bool
 
 	// GridPPB is the share of the ceiling by which a cut moves, in parts per billion. 0 is
 	// gridPercent.

@@ -92,13 +92,15 @@ func (s *repairer) moveStandIns() {
 	}
 }
 
-// lastServed returns the last message that stays of a step and its late results.
+// lastServed returns the last call or result that stays of a step, with its late results.
 func (s *repairer) lastServed(messages []int) (last int) {
 	if late := s.movesTo(messages); len(late) > 0 {
 		return late[len(late)-1].pos
 	}
 	for _, pos := range messages {
-		if !s.isEmptied(pos) {
+		// Without the result between them, the items of the next reply belong to this step. They follow it.
+		isOtherItem := s.s.Flags(pos)&(ring.FlagItem|ring.FlagToolCall|ring.FlagToolResult) == ring.FlagItem
+		if !isOtherItem && !s.isEmptied(pos) {
 			last = pos
 		}
 	}

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
 
@@ -11,10 +11,11 @@ func setDefaultPolicy(s *settings, v string) (err error) {
 	return err
 }
 
-// contextDefaults returns the settings of new contexts, or nil if they are the built-in ones.
-func (s *settings) contextDefaults() *state.Defaults {
-	if s.defaults.BuiltIn() {
-		return nil
+// contextDefaults returns what the operator has chosen for new contexts.
+func (s *settings) contextDefaults() store.Defaults {
+	chosen := store.Defaults{Policy: &s.defaults.Policy, LearnsEstimator: !s.gateway.HasEstimator}
+	if s.gateway.HasBudget {
+		chosen.TokenBudget = s.defaults.TokenBudget
 	}
-	return &s.defaults
+	return chosen
 }

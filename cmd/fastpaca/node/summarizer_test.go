@@ -112,7 +112,8 @@ func (m *mockModel) env(more ...string) map[string]string {
 	env := maps.Clone(withoutArchive)
 	maps.Copy(env, map[string]string{
 		"FASTPACA_OPENAI_BASE_URL": m.url + "/v1", "FASTPACA_SUMMARY_MODEL": "mock", "FASTPACA_SUMMARY_CALLS_PER_MINUTE": "10000",
-		"FASTPACA_DEFAULT_POLICY": "summarize", "FASTPACA_DEFAULT_TOKEN_BUDGET": "10000",
+		// Without a pin, a window has the tag of each message once.
+		"FASTPACA_DEFAULT_POLICY": `{"strategy":"summarize","config":{"keep_first":0}}`, "FASTPACA_DEFAULT_TOKEN_BUDGET": "10000",
 	})
 	for i := 0; i < len(more); i += 2 {
 		env[more[i]] = more[i+1]

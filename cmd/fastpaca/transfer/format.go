@@ -80,6 +80,8 @@ type contextEntry struct {
 	// Edited says that messages were replaced or removed, and Edits which.
 	Edited bool            `json:"edited"`
 	Edits  json.RawMessage `json:"edits"`
+	// Defaults is missing in a context that has not adopted the current ones.
+	Defaults string `json:"defaults"`
 	// Summary and Usage are the state of the window that no log has.
 	Summary json.RawMessage `json:"summary"`
 	Usage   json.RawMessage `json:"usage"`

@@ -116,7 +116,6 @@ func (m *importer) report(w io.Writer) {
 	for _, name := range slices.Sorted(maps.Keys(m.read.Skipped)) {
 		fmt.Fprintf(w, "left out %d %s\n", m.read.Skipped[name], name)
 	}
-	m.policies.print(w)
 	m.unsent.print(w)
 	printColumns(w, m.read.Columns, m.dryRun)
 	if m.firstID != "" {

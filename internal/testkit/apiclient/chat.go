@@ -77,10 +77,11 @@ func (c *Chat) Sees(texts ...string) {
 	require.Equal(c.T, texts, c.Window())
 }
 
-// ChatWith creates a context whose messages have these texts, and the ids m1, m2 and so on.
+// ChatWith creates a context whose messages have these texts, and the ids m1, m2 and so on. It pins no
+// message, so a cut or a summary takes the first one too.
 func (c *Client) ChatWith(id, metadata string, texts ...string) *Chat {
 	chat := c.Chat(id)
-	c.Do("PUT", chat.Base, `{"metadata":`+metadata+`}`).Want(c.T, 201)
+	c.Do("PUT", chat.Base, `{"policy":{"strategy":"budget","config":{"keep_first":0}},"metadata":`+metadata+`}`).Want(c.T, 201)
 	for i, text := range texts {
 		chat.Post("/messages", `{"message":`+Message(fmt.Sprint("m", i+1), [...]string{"user", "assistant"}[i%2], text)+`}`, 201)
 	}

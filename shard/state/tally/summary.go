@@ -41,6 +41,10 @@ func (t Tally) Summarize(through uint64, msgs []ring.HeadMsg, keepStart bool) ri
 	head.Waiting = w.lastStep(first, start, through)
 	if keepStart {
 		kept := w.appendPins(nil, min(start, s.Len()))
+		if w.DefaultPinMax > 0 {
+			isCovered := func(pos int) bool { return uint64(s.Tokens(pos)) > w.DefaultPinMax || isProviders(msgs) }
+			kept = slices.DeleteFunc(kept, isCovered)
+		}
 		if question := w.openQuestion(start, msgs); question >= 0 {
 			kept = append(w.appendPrevious(kept, question), question)
 			slices.Sort(kept)
@@ -54,12 +58,15 @@ func (t Tally) Summarize(through uint64, msgs []ring.HeadMsg, keepStart bool) ri
 	return w.with(head, start)
 }
 
+// isProviders reports whether a summary is a provider's own compaction, which is made to be continued as it is.
+func isProviders(summary []ring.HeadMsg) bool {
+	return slices.ContainsFunc(summary, func(m ring.HeadMsg) bool { return m.Flags&ring.FlagCompaction != 0 })
+}
+
 // openQuestion returns the newest question if the summary msgs, which covers the positions before
 // end, has to keep it. Otherwise it returns -1.
 func (w *walk) openQuestion(end int, msgs []ring.HeadMsg) int {
-	// A provider's own compaction is made to be continued as it is.
-	byProvider := slices.ContainsFunc(msgs, func(m ring.HeadMsg) bool { return m.Flags&ring.FlagCompaction != 0 })
-	if !w.KeepsQuestion || byProvider {
+	if !w.KeepsQuestion || isProviders(msgs) {
 		return -1
 	}
 	n, question := w.s.Len(), w.newestUser()
@@ -71,6 +78,12 @@ func (w *walk) openQuestion(end int, msgs []ring.HeadMsg) int {
 		return -1
 	}
 	return question
+}
+
+// EndsWithReply reports whether the window ends with a final reply.
+func (t Tally) EndsWithReply() bool {
+	w := t.walk()
+	return w.s.Count() > 0 && w.endsWithReply(w.newestUser())
 }
 
 // endsWithReply reports whether the newest question has its final reply.

@@ -23,6 +23,10 @@ type Tally struct {
 	ring.Window
 	Origin uint64 // the first place that no summary covers
 	Pins   int    // keep_first
+	// DefaultPinMax is 0 unless Pins is a default, from version 9 on. It is then the size up to which the
+	// pinned message stays beside a summary. A cut keeps the copy of a larger one, or the next user
+	// message would pass for the first.
+	DefaultPinMax uint64
 	// KeepsQuestion is set from state machine version 5 on: a summary keeps a copy of the question
 	// that is being answered.
 	KeepsQuestion bool
@@ -184,6 +188,9 @@ func (w *walk) hasSteps(pos int) bool {
 func (w *walk) appendPins(dst []int, end int) []int {
 	pins, left := w.Pins, pinReach
 	for pos := w.s.Up(w.fixed); pos < end && pins > 0 && left > 0; pos = w.s.Up(pos + 1) {
+		if w.DefaultPinMax > 0 && w.s.Summary > 0 && w.s.Place(pos) >= w.Origin {
+			break // the first user message is in the summary
+		}
 		if w.is(pos, ring.FlagBegins) {
 			dst = append(dst, pos)
 			pins--
@@ -191,6 +198,21 @@ func (w *walk) appendPins(dst []int, end int) []int {
 		left--
 	}
 	return dst
+}
+
+// DefaultPinTokens returns the tokens of the message that a default pin keeps beside a summary, unless that
+// is the newest question.
+func (t Tally) DefaultPinTokens() (tokens uint64) {
+	if t.DefaultPinMax == 0 {
+		return 0
+	}
+	w := t.walk()
+	for _, pos := range w.appendPins(nil, w.newestUser()) {
+		if size := uint64(w.s.Tokens(pos)); size <= w.DefaultPinMax {
+			tokens += size
+		}
+	}
+	return tokens
 }
 
 // copyOf returns the message at pos for a head. One of the log gets memory of its own, so that it

@@ -1,0 +1,18 @@
+package state
+
+// RequireOwner makes cmd, a complete command for a context, get CodeNotFound if that exists and its metadata
+// does not match. The check happens at the command's place in the log, so a transfer that was committed
+// after the caller's last read is not missed. A missing context passes, since the command may create it.
+func RequireOwner(cmd []byte, owner Match) []byte {
+	return endClause(append(cmd, owner...), len(cmd), clauseOwner)
+}
+
+// isAnothers reports whether the command at hand requires an owner that ctx does not have.
+func (m *Machine) isAnothers(ctx *Context) bool {
+	owner := m.cmd.clauses.owner
+	if owner == nil {
+		return false
+	}
+	ext, h := m.current(ctx, 0)
+	return !owner.holds(ext, &h)
+}
