@@ -15,7 +15,7 @@ const announceWait = 250 * time.Millisecond
 
 // HandOver gives the leaderships of this node to others, until ctx ends at most: those that are left then, their groups
 // elect anew after some ticks. Call it before the listener closes. The others are told not to hand any back. Those that
-// come all the same, from an older node or by an election, are handed over again until Close.
+// come all the same, as by an election, are handed over again until Close.
 func (n *Node) HandOver(ctx context.Context) {
 	n.leaving.Store(true)
 	m := n.member.Load()

@@ -24,8 +24,8 @@ const reportVersion = 1
 
 const (
 	reportSettled  = 1
-	reportChanging = 2 // never set by nodes up to commit 80abef5
-	reportFragile  = 4 // never set by nodes up to commit a5f9ae6
+	reportChanging = 2
+	reportFragile  = 4
 	reportLearner  = 1
 	reportActive   = 2
 

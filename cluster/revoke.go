@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/shard/state"
 )
 
 // Tokens of clients that were revoked are in the placement map, which every node has. So a node
@@ -37,7 +36,7 @@ func (n *Node) Revoke(key [16]byte, ends time.Time) error {
 	if m == nil {
 		return ErrUnavailable
 	}
-	if m.machine.picture().Rules < state.RulesLive {
+	if m.machine.picture().Rules < n.opt.servedRules() {
 		return ErrOlder
 	}
 	// The command forgets the tokens that have expired by its time. Without a time it forgets none.
@@ -89,8 +88,7 @@ func (r *revoking) add(tenant string, delta int) int {
 // ErrRevokedShare and ErrRevokeBusy.
 func (n *Node) RevokeFor(tenant string, tenants int, key [16]byte, ends time.Time) error {
 	m := n.member.Load()
-	// Older nodes would not recognize a tenant's key, and go on accepting the token.
-	if tenant == "" || m == nil || m.machine.picture().Rules < state.RulesTally {
+	if tenant == "" || m == nil || m.machine.picture().Rules < n.opt.servedRules() {
 		return n.Revoke(key, ends)
 	}
 	inFlight := n.revoking.add(tenant, 1)

@@ -37,7 +37,6 @@ func (n *Node) askWarnings(m *member, pm *place.Map) map[uint64][]string {
 	all := map[uint64][]string{m.id: n.Warnings()}
 	n.askMembers(m, pm, peer.KindWarnings, callWait, func(id uint64, response []byte) {
 		var warnings []string
-		// The response of an older node is empty.
 		if json.Unmarshal(response, &warnings) == nil {
 			all[id] = warnings
 		}

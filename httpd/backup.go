@@ -46,8 +46,7 @@ func (s *Server) servePromote(ctx *fasthttp.RequestCtx, _ *work) error {
 	return s.promote(ctx, standby.Options{})
 }
 
-// servePromotion serves POST /v1/cluster/promotion, which is servePromote with options. It has a
-// route of its own, because an older node would ignore them and promote.
+// servePromotion serves POST /v1/cluster/promotion, which is servePromote with options.
 func (s *Server) servePromotion(ctx *fasthttp.RequestCtx, _ *work) error {
 	const fields = `"dry_run" (boolean), "skip_purges" (strings), "skip_purges_from" and "skip_purges_to" (RFC 3339 times)`
 	var opt standby.Options

@@ -192,7 +192,7 @@ func (s *Server) hide(ctx *fasthttp.RequestCtx, w *work) {
 // the work is the same whether another one has the id or not.
 func (s *Server) hasPairs(id []byte, pairs []access.Pair, status state.ListStatus) (bool, error) {
 	list := &state.ListQuery{Prefix: id, Status: status, Order: state.ByID, Limit: 1, MaxBytes: 1}
-	q := store.Question{Topic: store.TopicList, Older: store.Outcome(state.CodeUnavailable)}
+	q := store.Question{Topic: store.TopicList}
 	q.Filter = "limit=1&order=id&status=" + statuses[status] + "&prefix=" + url.QueryEscape(string(id))
 	q.Shards.Add(state.Of(id))
 	for _, p := range pairs {

@@ -115,8 +115,7 @@ func (s *Server) viewItem(ctx *fasthttp.RequestCtx, w *work) error {
 	return hideMissing(s.serve(ctx, w, visibleItemOperation))
 }
 
-// viewItems serves a page of items. Only the leader has the stored messages, and an older one must
-// reject the request instead of ignoring a parameter, so it has a route of its own.
+// viewItems serves a page of items. Only the leader has the stored messages.
 func (s *Server) viewItems(ctx *fasthttp.RequestCtx, w *work) error {
 	return s.serve(ctx, w, visibleItemsOperation)
 }

@@ -21,8 +21,6 @@ import (
 //
 // A caller without room thus costs the leader and the links between nodes next to nothing. An append
 // is not repeated: the leader leaves its window out, which is then a read of its own.
-//
-// An older leader ignores the parameter, and its response is admitted when it arrives.
 
 const (
 	allowanceParameter = "&allowance="

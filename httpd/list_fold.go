@@ -17,7 +17,7 @@ import (
 // filter: the leaders never get it, and a cursor is valid with and without it.
 const foldParameter = "fold"
 
-// leaderQuery returns the query of a list without foldParameter, which an older leader would reject.
+// leaderQuery returns the query of a list without foldParameter, which only this node applies.
 // It always names the order, since a leader serves a query without filter and order in another form.
 func leaderQuery(ctx *fasthttp.RequestCtx, f *listFilter) string {
 	_, query := target(ctx)

@@ -13,7 +13,7 @@ import (
 func TestFirstTurnCountsImagesByItsEstimator(t *testing.T) {
 	g := newRig(t)
 	request := turn.Request{
-		Format: "openai", Measure: true, New: turn.Defaults{Estimator: "gemini"},
+		Format: "openai", Mode: turn.Append, Measure: true, New: turn.Defaults{Estimator: "gemini"},
 		Input: [][]byte{[]byte(`{"role":"user","content":[` + apiclient.ImagePart(128, 128) + `]}`)},
 	}
 	_, response, err := g.s.self.Chat("c").BeginTurn(t.Context(), "k", &request, "")

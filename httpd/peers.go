@@ -10,10 +10,9 @@ import (
 	"github.com/fastpaca/context-store/store"
 )
 
-// The store's questions to other nodes travel as forwarded GETs, whose body is the request. Each
-// has a target that an older node answers in a way that the store recognizes.
+// The store's questions to other nodes travel as forwarded GETs, whose body is the request.
 
-// newestQuery marks the question for the newest changes. An older node takes it for a list.
+// newestQuery marks the question for the newest changes.
 const newestQuery = "order=id&limit=1&newest=true"
 
 var topicTargets = [...]string{

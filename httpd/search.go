@@ -13,8 +13,6 @@ import (
 // in memory.
 const maxPartBytes = 8 << 20
 
-var errOlderList = store.NeedsUpgrade("a list with a filter or an order")
-
 // serveSearch serves GET /v1/contexts with a filter or an order. Each other node gets the client's
 // query, and answers for the shards that it leads.
 func (s *Server) serveSearch(ctx *fasthttp.RequestCtx, w *work, f *listFilter) error {
@@ -35,7 +33,7 @@ func (s *Server) serveSearch(ctx *fasthttp.RequestCtx, w *work, f *listFilter) e
 			return nil, nil, nil
 		}
 		f.MaxBytes = min(bytes, maxPartBytes)
-		q := store.Question{Topic: store.TopicList, Filter: partQuery(query, bytes), Shards: state.AllShards(), Older: errOlderList}
+		q := store.Question{Topic: store.TopicList, Filter: partQuery(query, bytes), Shards: state.AllShards()}
 		q.WitnessedBody = store.OnlyWitnesses
 		return s.store.GatherPage(q, &f.ListQuery, bytes, here)
 	}

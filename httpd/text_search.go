@@ -120,7 +120,7 @@ func (s *Server) respondWithHits(ctx *fasthttp.RequestCtx, w *work, spec *search
 func describeHit(q *fulltext.Query, h fulltext.Hit, r *fulltext.Result) searchHit {
 	hit := searchHit{Context: h.Context, Seq: h.Seq, Role: h.Role, Score: math.Round(h.Score*1e6) / 1e6, MessageID: h.ID, Title: r.Title}
 	hit.Snippet = q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)
-	if h.Seq > 0 && r.Version > 0 { // a title has no time, and an older node tells none
+	if h.Seq > 0 { // a title has no time
 		hit.InsertedAt = time.UnixMilli(h.Ms).UTC().Format(hitTime)
 	}
 	return hit

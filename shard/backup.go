@@ -41,7 +41,6 @@ type Captured struct {
 	state.Portable // ID is empty if the context was purged
 	Run            []byte
 
-	// Nodes up to commit 1b13e5f leave the rest zero.
 	From   uint64       // if set, Run is what ReadRun would return from this seq on
 	Erased []ring.Range // the purged messages
 }

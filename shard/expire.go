@@ -58,7 +58,7 @@ func (n *Node) ExpireDue(shards state.ShardSet) {
 // mayExpire reports whether contexts of the group may be purged for their TTL. Any goroutine.
 func (g *group) mayExpire() bool {
 	o := &g.loop.node.opt
-	return o.MayExpire != nil && o.MayExpire(g.id) && g.clockMayExpire() && (!o.PurgeArchive || g.live.Load().Rules() >= o.PurgeRules)
+	return o.MayExpire != nil && o.MayExpire(g.id) && g.clockMayExpire() && g.live.Load().Rules() >= state.ServedRules
 }
 
 // expiry returns a request that purges a context if its TTL has passed. It releases itself, and

@@ -27,7 +27,7 @@ func (n *Node) Notice(shard uint32, c *state.Change) {
 
 // Changes returns the contexts of a shard that have changed since an entry of its log, as this
 // node's replica has them, whoever leads. It may be behind: what it lacks comes with a later look.
-// CodeNotLeader: this node has no replica. CodeNotFound: some node may not know feeds yet.
+// CodeNotLeader: this node has no replica. CodeNotFound: the shard is not raised to state.ServedRules yet.
 func (n *Node) Changes(shard uint32, q *state.ChangeQuery) (page state.ChangePage, code state.Code) {
 	g := n.groups[shard]
 	for {
@@ -35,7 +35,7 @@ func (n *Node) Changes(shard uint32, q *state.ChangeQuery) (page state.ChangePag
 		switch {
 		case !g.member.Load() || applied == 0:
 			return page, state.CodeNotLeader
-		case m.Rules() < state.RulesLive:
+		case m.Rules() < state.ServedRules:
 			return page, state.CodeNotFound
 		}
 		page, err := m.Changes(q)
@@ -54,7 +54,7 @@ func (n *Node) Changes(shard uint32, q *state.ChangeQuery) (page state.ChangePag
 }
 
 // Newest fills in the newest change of each shard that this node has a replica of. CodeNotFound:
-// some node may not know feeds yet.
+// the shard is not raised to state.ServedRules yet.
 func (n *Node) Newest(entries *[state.Shards]uint64) state.Code {
 	for i := range entries {
 		g := n.groups[i]
@@ -62,7 +62,7 @@ func (n *Node) Newest(entries *[state.Shards]uint64) state.Code {
 			continue
 		}
 		m := g.live.Load()
-		if m.Rules() < state.RulesLive {
+		if m.Rules() < state.ServedRules {
 			return state.CodeNotFound
 		}
 		entries[i] = m.Newest()
@@ -77,7 +77,7 @@ func (n *Node) NewestLasting(shards state.ShardSet, entries *[state.Shards]uint6
 			continue
 		}
 		m := n.groups[i].live.Load()
-		if m.Rules() < state.RulesLive {
+		if m.Rules() < state.ServedRules {
 			return state.CodeNotFound
 		}
 		entries[i] = m.NewestLasting()

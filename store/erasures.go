@@ -16,7 +16,7 @@ type erasuresPart struct {
 	Summary shard.ErasureSummary `json:"summary"`
 }
 
-var errNoReceipt = ErrUnavailable.New("a receipt needs the leaders of all shards, and one is unavailable or runs an older version; retry shortly")
+var errNoReceipt = ErrUnavailable.New("a receipt needs the leaders of all shards, and one is unavailable; retry shortly")
 
 // SummarizeErasures collects the progress of purges from the leaders of all shards.
 func (s *Store) SummarizeErasures(q state.ErasureQuery) (sum shard.ErasureSummary, err error) {
@@ -24,7 +24,7 @@ func (s *Store) SummarizeErasures(q state.ErasureQuery) (sum shard.ErasureSummar
 	here := func(shards state.ShardSet, _ state.Witnesses) (shard.ErasureSummary, state.ShardSet, state.Code) {
 		return s.Node.Erasures(shards, q)
 	}
-	parts, err := gather(s, Question{Topic: TopicErasures, Body: body, Shards: state.AllShards(), Older: errNoReceipt}, here, readErasures)
+	parts, err := gather(s, Question{Topic: TopicErasures, Body: body, Shards: state.AllShards()}, here, readErasures)
 	if err != nil {
 		return sum, errNoReceipt
 	}

@@ -12,10 +12,10 @@ func (op *Op) Forks() (state.Forks, error) {
 }
 
 // MarkForked makes sure that Forks does not return state.ForksNone for a root that is about to get a
-// fork. During an upgrade that takes no write: all contexts from before its end count as unknown.
+// fork.
 func (op *Op) MarkForked() error {
 	forks, err := op.Forks()
-	if err != nil || forks == state.ForksMarked || forks == state.ForksUntracked {
+	if err != nil || forks == state.ForksMarked {
 		return err
 	}
 	_, err = op.Commit(state.EncodeMarkForked(op.Command(), op.ID))

@@ -14,7 +14,7 @@ import (
 //
 //	| version u8 = 2 | shards [32] | entries u64 [256] |
 //
-// Version 1 is a part of a list, which an older node takes the question for.
+// Version 1 is a part of a list.
 const newestVersion = 2
 
 // leadersNews has the leaders asked once for all feeds that wait, however many come at the same
@@ -59,7 +59,6 @@ func (s *Store) NewestOfLeaders() (newest *[state.Shards]uint64, ok bool) {
 
 // askLeaders is NewestOfLeaders for one question.
 func (s *Store) askLeaders() (newest *[state.Shards]uint64, ok bool) {
-	// Older stays nil: in the middle of an upgrade there is no promise for the shards of older nodes.
 	q := Question{Topic: TopicNewest, Shards: state.AllShards(), WitnessedBody: OnlyWitnesses}
 	parts, err := gather(s, q, s.newestHere, readNewest)
 	newest = new([state.Shards]uint64)

@@ -14,8 +14,7 @@ import (
 // control connection in either direction, until the first frame of a new data connection arrives.
 //
 // A data connection that falls silent later proves nothing, since a busy node or a lossy link can
-// cause that. It is dialed again, and the new one decides. Nodes up to 0.11.0 ignore the body of a ping,
-// and begin with whatever they have to send. A small frame of theirs ends a choke too.
+// cause that. It is dialed again, and the new one decides.
 
 // A ping must exceed a jumbo frame of 9,216 bytes in one write. On a new connection, Go's TLS writes
 // records that grow by 1.2 kB each, so only its eighth one does.

@@ -9,6 +9,7 @@ import (
 	rnd "math/rand/v2"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +28,7 @@ func stranger(t testing.TB, r *rig) net.Conn {
 }
 
 func (r *rig) as(h Hello, secret string) *party {
-	return &party{self: h, secrets: secrets{[]byte(secret)}, entropy: rand.Reader}
+	return &party{self: h, secrets: secrets{[]byte(secret)}, entropy: rand.Reader, build: thisBuild}
 }
 
 // silence reads what is still said until the connection ends.
@@ -63,7 +64,7 @@ func TestStrangers(t *testing.T) {
 		edit(b)
 		return appendFrame(nil, kindHello, b)
 	}
-	const challenge = frameHeader + 4 + 1 + nonceSize + 1
+	const challenge = frameHeader + 4 + 1 + nonceSize + 1 + releasesSize
 	for _, c := range []struct {
 		name   string
 		reason Reason
@@ -155,7 +156,7 @@ func TestDialerIsCareful(t *testing.T) {
 		_, _ = expect(c, kindHello)
 	}
 	challenge := func(version byte) []byte {
-		return appendFrame(nil, kindChallenge, append(append([]byte(magic), version), make([]byte, nonceSize)...))
+		return appendFrame(nil, kindChallenge, slices.Concat([]byte(magic), []byte{version}, make([]byte, nonceSize), []byte{abilityTwoProofs}))
 	}
 	g := greeting{Hello: Hello{ClusterID: testCluster, ID: 2, Incarnation: "inc-n2"}, lane: laneAsk}
 	for _, x := range []struct {
@@ -234,14 +235,14 @@ func TestThrottle(t *testing.T) {
 func TestHandshakeCutAnywhere(t *testing.T) {
 	secret := []byte("s")
 	fixed := func() *party { // always the same nonce
-		return &party{self: Hello{Name: "n1"}, secrets: secrets{secret}, entropy: rnd.NewChaCha8([32]byte{})}
+		return &party{self: Hello{Name: "n1"}, secrets: secrets{secret}, entropy: rnd.NewChaCha8([32]byte{}), build: thisBuild}
 	}
 	yes := func(Hello, lane) verdict { return welcome }
 	near, far := net.Pipe()
 	var said bytes.Buffer
 	done := make(chan error, 1)
 	go func() {
-		p := party{self: Hello{Name: "n2", ClusterID: testCluster, ID: 2}, secrets: secrets{secret}, entropy: rand.Reader}
+		p := party{self: Hello{Name: "n2", ClusterID: testCluster, ID: 2}, secrets: secrets{secret}, entropy: rand.Reader, build: thisBuild}
 		h, err := p.dial(&recorder{near, &said}, laneData)
 		if err == nil && h.Name != "n1" {
 			t.Errorf("welcomed by %+v", h)
@@ -267,7 +268,7 @@ func TestHandshakeCutAnywhere(t *testing.T) {
 	}
 	_, _, err = fixed().accept(&script{Reader: bytes.NewReader(whole)}, yes)
 	require.NoError(t, err, "the recording is good")
-	fresh := &party{self: Hello{Name: "n1"}, secrets: secrets{secret}, entropy: rand.Reader}
+	fresh := &party{self: Hello{Name: "n1"}, secrets: secrets{secret}, entropy: rand.Reader, build: thisBuild}
 	_, _, err = fresh.accept(&script{Reader: bytes.NewReader(whole)}, yes)
 	require.ErrorIs(t, err, errSecret, "a replay")
 }
@@ -305,10 +306,10 @@ func FuzzAccept(f *testing.F) {
 			endFrame(b[:at+n], at)
 			at += n
 		}
-		p := party{self: Hello{Name: "n1"}, secrets: secrets{[]byte("unknown to the fuzzer")}, entropy: rand.Reader}
+		p := party{self: Hello{Name: "n1"}, secrets: secrets{[]byte("unknown to the fuzzer")}, entropy: rand.Reader, build: thisBuild}
 		s := &script{Reader: bytes.NewReader(b)}
 		_, _, err := p.accept(s, func(Hello, lane) verdict { t.Fatal("judged without proof"); return welcome })
 		require.Error(t, err)
-		require.LessOrEqual(t, s.out.Len(), frameHeader+len(magic)+1+nonceSize+1)
+		require.LessOrEqual(t, s.out.Len(), frameHeader+len(magic)+1+nonceSize+1+releasesSize)
 	})
 }

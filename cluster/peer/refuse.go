@@ -17,7 +17,7 @@ type Reason uint8
 const (
 	ReasonGarbage  Reason = iota // not this protocol, or broken off in the handshake
 	ReasonTimeout                // said nothing, or not enough, in time
-	ReasonVersion                // another protocol version
+	ReasonVersion                // another protocol version, or a release that is too far apart
 	ReasonSecret                 // no secret, or a wrong one
 	ReasonSelf                   // this node itself, or a copy of its data directory
 	ReasonCluster                // a node of another cluster
@@ -53,7 +53,7 @@ func reasonOf(err error) Reason {
 			return ReasonTimeout
 		}
 		return ReasonBusy
-	case errors.As(err, &version):
+	case errors.As(err, &version), errors.As(err, new(releaseError)):
 		return ReasonVersion
 	case errors.Is(err, errSecret):
 		return ReasonSecret

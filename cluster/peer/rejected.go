@@ -19,15 +19,16 @@ import (
 // recheckEvery is the time between two trial connections to a peer.
 const recheckEvery = 10 * time.Second
 
-// The reasons of a Rejection. They are labels of metrics.
+// The reasons of a Rejection. The first two are labels of metrics.
 const (
-	RejectedSecret = "secret"
-	RejectedTLS    = "tls"
+	RejectedSecret  = "secret"
+	RejectedTLS     = "tls"
+	RejectedRelease = "release"
 )
 
 // Rejection is why a new connection to a running peer fails. The zero value means that none does.
 type Rejection struct {
-	Reason string // RejectedSecret or RejectedTLS
+	Reason string // one of the constants above
 	Detail string // the error
 }
 
@@ -63,7 +64,10 @@ func markTLS(err error) error {
 // rejectionOf classifies the result of a new connection.
 func rejectionOf(err error) Rejection {
 	var mismatch tlsError
+	var tooFarApart releaseError
 	switch {
+	case errors.As(err, &tooFarApart):
+		return Rejection{RejectedRelease, tooFarApart.Error()}
 	case errors.Is(err, errSecret), errors.Is(err, errNoWelcome):
 		return Rejection{RejectedSecret, "the cluster secrets differ (FASTPACA_CLUSTER_SECRET, or else FASTPACA_API_KEY)"}
 	case errors.As(err, &mismatch):
@@ -100,6 +104,15 @@ func (r *rejections) current() Rejection {
 
 // noteDial records the result of a new connection to the peer, and logs a rejection.
 func (p *peer) noteDial(addr string, err error) {
+	tooFarApart, _ := errors.AsType[releaseError](err)
+	isAncient := tooFarApart.there == ancientBuild
+	p.ancient.Store(isAncient)
+	if isAncient {
+		// It may have dialed this node before that was known.
+		for _, s := range p.sessions(nil) {
+			s.fail(err)
+		}
+	}
 	p.rejections.note(rejectionOf(err))
 	rejection := p.rejections.current()
 	if rejection.Reason == "" {

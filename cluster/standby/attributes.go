@@ -105,8 +105,8 @@ func (p *promotion) lostAttributes(row *archive.ContextRow, own *cluster.Found) 
 	want := attributes{ttl: own.TTLSeconds, deleted: own.Deleted}
 	r := p.node.Recovery()
 	switch {
-	case !own.Exists || own.CreatedMs != row.CreatedMs || own.UpdatedMs == 0:
-		// Another incarnation, or a leader of an older release, which does not report its times.
+	case !own.Exists || own.CreatedMs != row.CreatedMs:
+		// Another incarnation.
 	case state.IsLoading(own.Deleted, own.Metadata):
 		// The backup was made in the middle of a restore, whose end moves the date back. An unfinished
 		// one keeps its marker, so that the same command resumes it.

@@ -50,8 +50,7 @@ func (c *clock) compare(now time.Duration, local Local, peers []*peer) Time {
 			offsets = append(offsets, p.reading.offsetMs)
 		}
 	}
-	// Among older builds, which do not tell their time, this node is a majority of one.
-	if len(offsets) > 1 || slices.ContainsFunc(peers, func(p *peer) bool { return p.live && p.older }) {
+	if len(offsets) > 1 {
 		c.vote(offsets)
 	}
 	if !c.checked {

@@ -233,9 +233,6 @@ func TestWrongClockRespondsFirst(t *testing.T) {
 func TestNoteOnTheWire(t *testing.T) {
 	note := &Note{Fitness{DiskFull, true}, Slow, 99, 0x0102, []uint64{7}, Groups{}, "", nil, DiskReport{}}
 	wire := []byte{6, 1, 2, 99, 2, 1, 0, 0, 0, 0, 0, 0, 1, 7, 0, 0, 0, 0, 0, 0, 0}
-	require.Equal(t, note, DecodeNote(wire), "of commit a5f9ae6")
-	require.Nil(t, DecodeNote(wire[:len(wire)-1]))
-
 	note.Groups.Led[1] = 4
 	note.Groups.Leaderless = []*shard.Electorate{{Group: 3, Index: 9, Voters: []uint64{5}}}
 	wire = append(wire, note.Groups.Led[:]...)
@@ -244,15 +241,14 @@ func TestNoteOnTheWire(t *testing.T) {
 	wire = append(wire, 1, 'z')
 	note.DownZones = []place.NodeZone{{ID: 6, Zone: "y"}}
 	wire = append(wire, 1, 6, 1, 'y')
-	require.Equal(t, note, DecodeNote(wire), "of commit 1b13e5f")
 	note.Disk = DiskReport{Syncs: 1, Reads: 7}
 	wire = append(wire, 1, 7)
-	require.Equal(t, note, DecodeNote(wire), "of 0.9.0")
 	note.Groups.Halted.Add(9)
 	halted := make([]byte, 8*len(note.Groups.Halted))
 	halted[1] = 2
 	wire = append(wire, halted...)
 	require.Equal(t, wire, note.Append(nil))
+	require.Nil(t, DecodeNote(wire[:len(wire)-1]))
 	require.Equal(t, note, DecodeNote(append(wire, "of a later build"...)))
 	require.Nil(t, DecodeNote(wire[:len(wire)-1]))
 }

@@ -62,8 +62,7 @@ func (q *quorums) add(id uint64, groups *Groups) {
 	}
 }
 
-// isHalted reports whether the replica of a shard on node id has halted. Nodes up to 0.9.0 tell that
-// only if the cause is an entry that cannot be applied.
+// isHalted reports whether the replica of a shard on node id has halted.
 func (n *Node) isHalted(id uint64, group uint32) bool {
 	for _, halted := range n.View.halted {
 		if halted.node == id && group != place.Group && halted.shards.Has(group) {
@@ -76,8 +75,8 @@ func (n *Node) isHalted(id uint64, group uint32) bool {
 // Leader returns the connected node that has last claimed to lead a group, or 0.
 func (v *View) Leader(group uint32) uint64 { return v.leaders[group] }
 
-// Voters returns the voters of a group without a leader. If no replica has named them, as among
-// nodes up to commit a5f9ae6, it returns those of the map.
+// Voters returns the voters of a group without a leader. If no replica has named them, it returns
+// those of the map.
 func (n *Node) Voters(group uint32) []uint64 {
 	if e := n.View.electorates[group]; e != nil {
 		return e.Voters

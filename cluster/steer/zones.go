@@ -25,9 +25,7 @@ func (h *Health) zones() place.Zones {
 	}
 	zones := place.Zones{{ID: h.ID, Zone: h.Zone}}
 	for _, p := range h.peers {
-		if p.older {
-			zones = append(zones, place.NodeZone{ID: p.id})
-		} else if p.zone != nil {
+		if p.zone != nil {
 			zones = append(zones, place.NodeZone{ID: p.id, Zone: *p.zone})
 		}
 	}

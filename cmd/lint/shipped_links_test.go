@@ -27,8 +27,8 @@ func dataLines(t *testing.T, name string) []string {
 	})
 }
 
-// TestShippedLinksLead requires every page and section that a release has named. Operators keep
-// their alert rules and binaries for years, and read the newest manual.
+// TestShippedLinksLead requires every page and section that this release or the previous one
+// names. Operators of both read the newest manual.
 func TestShippedLinksLead(t *testing.T) {
 	pages := manual(t)
 	for _, link := range dataLines(t, "shipped_links.txt") {

@@ -16,14 +16,7 @@ import (
 // BeginTurn takes the lock with a key, and builds the window. recall has the parameters of recall as
 // a query. The window refers to buffer, which the caller may recycle once the model has it.
 func (c Chat) BeginTurn(ctx context.Context, key string, r *turn.Request, recall string) (w turn.Window, buffer []byte, err error) {
-	below := "/turns/"
-	switch {
-	case r.Mode == turn.FullHistory:
-		below += turn.FullHistoryInfix
-	case r.Mode == turn.Append, r.Mode == turn.Record, r.Thread == turn.Extension:
-		below += turn.ModeInfix
-	}
-	below += url.PathEscape(key)
+	below := "/turns/" + url.PathEscape(key)
 	if recall != "" {
 		below += "?" + recall
 	}
@@ -90,7 +83,6 @@ func (c Chat) WriteDraft(ctx context.Context, key string, offset int, piece []by
 	if err != nil {
 		return DraftState{}, err
 	}
-	// An older leader sends neither field.
 	return DraftState{
 		MayBeFollowed: string(jsonscan.Lookup(response, "followed")) != "false",
 		Renewed:       string(jsonscan.Lookup(response, "renewed")) == "true",

@@ -113,7 +113,7 @@ func (g *gateway) compareHistory(r *request, id string) (*pendingTurn, error) {
 func (r *request) history() (want turn.Request, err error) {
 	want = turn.Request{
 		AllHistory: true, ReadOnly: true, Mode: turn.Auto, Owner: turn.OwnerClient, Fit: turn.CutNothing,
-		Repairs: true, MaxNewBytes: r.maxNewBytes(),
+		MaxNewBytes: r.maxNewBytes(),
 	}
 	if r.mode == turn.Record {
 		want.Mode = turn.Record

@@ -98,8 +98,7 @@ type claims struct {
 	Contexts texts          `json:"contexts"`
 	Metadata map[string]any `json:"metadata"`
 	Scopes   texts          `json:"scopes"`
-	// Prefixed replaces Metadata in a token of a key with a prefix. An older node finds no
-	// contexts in such a token and rejects it, instead of ignoring the prefix.
+	// Prefixed replaces Metadata in a token of a key with a prefix.
 	Prefixed *prefixedClaim `json:"prefixed"`
 }
 

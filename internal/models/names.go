@@ -128,7 +128,7 @@ func IsAnthropicsOwn(name string) bool { return strings.HasPrefix(name, "claude"
 var claudeName = regexp.MustCompile(`claude[a-z0-9._-]*`)
 
 // Estimator returns the token estimator for a model, or "" if none fits. Contexts store the result and may
-// move to a node of an earlier release, so it must be a name that 0.9.0 accepts.
+// move to a node of the previous release, so it must be a name which that release accepts.
 func Estimator(name string) string {
 	family := Lookup(name).Family
 	if family != Anthropic {

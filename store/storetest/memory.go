@@ -227,7 +227,7 @@ func (m *Memory) Newest(entries *[state.Shards]uint64) state.Code {
 		return c
 	}
 	for i := range m.Shards {
-		if m.Shards[i].Machine.Rules() < state.RulesLive {
+		if m.Shards[i].Machine.Rules() < state.ServedRules {
 			return state.CodeNotFound
 		}
 		entries[i] = m.Shards[i].Machine.Newest()

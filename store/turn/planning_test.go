@@ -71,7 +71,6 @@ func TestWhoseHistoryTheModelReads(t *testing.T) {
 		readsRequest bool
 	}{
 		{"a changed history", Request{Mode: Auto, Input: parse("summary b B c")}, true},
-		{"a gateway of an earlier release expects the window", Request{Input: parse("summary b B c")}, false},
 		{"a request with references", Request{Mode: Auto, Owner: OwnerStore, Input: parse("summary b B c")}, false},
 		{"a trimmed history", Request{Mode: Auto, Input: parse("b B c")}, false},
 		{"whose window the provider has rejected", Request{Mode: Auto, Owner: OwnerClient, Input: parse("b B c")}, true},

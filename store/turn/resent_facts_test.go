@@ -91,7 +91,7 @@ func cutRequests(t *testing.T, seed uint64, forgets bool) (results []string, par
 			node.Cache().Forget("chat") // as a purge and an expiry do
 		}
 		limit := 3000 + 1000*rng.Uint64N(2)
-		request := Request{Format: "openai", Mode: Record, Measure: true, Repairs: true, Limit: limit, Capacity: limit}
+		request := Request{Format: "openai", Mode: Record, Measure: true, Limit: limit, Capacity: limit}
 		request.Input = slices.Concat(history, invalid)
 		w, err := leader.Begin(nextOp(), "key", request, nil)
 		if invalid != nil {

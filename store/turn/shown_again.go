@@ -43,7 +43,7 @@ func (d *differ) noteReturn(s *interval) {
 // brings back none that the back end has removed.
 func (f *follower) canStoreAgain(found *changes, match *Result) bool {
 	from := found.returnsAt
-	if from == nil || found.incomplete || !f.turn.MarksCopies || match.Input == Suspect {
+	if from == nil || found.incomplete || match.Input == Suspect {
 		return false
 	}
 	if again := f.turn.Input[from.first:]; len(again) > maxStoredAgain || sizeOf(again) > maxStoredAgainBytes {

@@ -11,10 +11,15 @@ import (
 )
 
 // flagsOf returns the names of the fields that are true in the first line of a body.
-func flagsOf(t *testing.T, body []byte) string {
+// The constants must be among them, and are left out.
+func flagsOf(t *testing.T, body []byte, constants ...string) string {
 	head, _, _ := strings.Cut(string(body), "\n")
 	var fields map[string]any
 	require.NoError(t, json.Unmarshal([]byte(head), &fields))
+	for _, name := range constants {
+		require.Equal(t, true, fields[name], name)
+		delete(fields, name)
+	}
 	maps.DeleteFunc(fields, func(_ string, value any) bool { return value != true })
 	return strings.Join(slices.Sorted(maps.Keys(fields)), " ")
 }
@@ -25,7 +30,7 @@ func TestCasesAreTheFlagsOfReleasedNodes(t *testing.T) {
 		"Aside": {Thread: MainIfFree}, "Extends": {Thread: Extension}, "Linked": {Thread: Linked},
 		"Linked Seeks": {Thread: Sought}, "Linked Seeks SeeksPurges": {Thread: SoughtPurges},
 	} {
-		require.Equal(t, flags, flagsOf(t, r.Encode()))
+		require.Equal(t, flags, flagsOf(t, r.Encode(), "Repairs", "MarksCopies"))
 		got, err := DecodeRequest(r.Encode())
 		require.NoError(t, err)
 		require.Equal(t, []any{r.Owner, r.Fit, r.Thread}, []any{got.Owner, got.Fit, got.Thread}, flags)
@@ -34,7 +39,7 @@ func TestCasesAreTheFlagsOfReleasedNodes(t *testing.T) {
 		"": {}, "Fork": {Place: Fork}, "Side": {Place: Side}, "Displaces": {Place: Displacing},
 		"Adds": {Reads: AlteredWindow}, "Own": {Reads: CutRequest}, "AsSent Own": {Reads: WholeRequest},
 	} {
-		require.Equal(t, flags, flagsOf(t, w.AppendTo(nil)))
+		require.Equal(t, flags, flagsOf(t, w.AppendTo(nil), "KnowsEstimator"))
 		got, err := DecodeWindow(w.AppendTo(nil))
 		require.NoError(t, err)
 		require.Equal(t, []any{w.Place, w.Reads}, []any{got.Place, got.Reads}, flags)

@@ -17,14 +17,10 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 )
 
-// purgeWith runs the command against a server with this state machine version, which gives the
+// purgeWith runs the command against a server that gives the
 // responses in order. Each of sent is the body of a request and its idempotency key.
-func purgeWith(rules int, responses []string, args ...string) (status int, output string, sent [][2]string) {
+func purgeWith(responses []string, args ...string) (status int, output string, sent [][2]string) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/cluster" {
-			fmt.Fprintf(w, `{"nodes":[],"rules":{"in_force":%d}}`, rules)
-			return
-		}
 		body, _ := io.ReadAll(r.Body)
 		sent = append(sent, [2]string{string(body), r.Header.Get("Idempotency-Key")})
 		if len(sent) > len(responses) {
@@ -34,9 +30,6 @@ func purgeWith(rules int, responses []string, args ...string) (status int, outpu
 		response := responses[len(sent)-1]
 		if strings.Contains(response, "raft_timeout") {
 			w.WriteHeader(http.StatusServiceUnavailable)
-		}
-		if response == unknownField {
-			w.WriteHeader(http.StatusBadRequest)
 		}
 		fmt.Fprint(w, response)
 	}))
@@ -53,7 +46,7 @@ func TestPurgeByAgeKeepsItsCutoff(t *testing.T) {
 		receipt = `{"id":"purge_x","count":2500,"purged_at":"2026-01-24T12:00:15.120Z"}`
 	)
 	began := time.Now()
-	status, output, sent := purgeWith(7, []string{step, failure, step, receipt}, "--older-than", "365d")
+	status, output, sent := purgeWith([]string{step, failure, step, receipt}, "--older-than", "365d")
 	require.Zero(t, status, output)
 	require.Contains(t, output, "purged 1000 so far\npurged 2000 so far\nreceipt: purge_x\npurged:  2500\n")
 	require.Equal(t, [][2]string{sent[0], sent[0], sent[0], sent[0]}, sent)
@@ -67,14 +60,10 @@ func TestPurgeRejectsDoubtfulAges(t *testing.T) {
 	for _, args := range [][]string{
 		{""}, {"0"}, {"0d"}, {"-1d"}, {"365"}, {"12m"}, {"12M"}, {"1y"}, {"99999d"}, {"1d", "--older-than=2d"}, {"1d", "--receipt=purge_x"}, {"1d", "--metadata", ""},
 	} {
-		status, _, sent := purgeWith(7, nil, append([]string{"--metadata", "user=u7", "--older-than"}, args...)...)
+		status, _, sent := purgeWith(nil, append([]string{"--metadata", "user=u7", "--older-than"}, args...)...)
 		require.NotZero(t, status, args)
 		require.Empty(t, sent, args)
 	}
-	status, output, sent := purgeWith(6, nil, "--older-than", "365d")
-	require.NotZero(t, status)
-	require.Contains(t, output, "finish the upgrade")
-	require.Empty(t, sent)
 }
 
 func TestPurgeSpellsMisreadAges(t *testing.T) {
@@ -87,14 +76,6 @@ func TestPurgeSpellsMisreadAges(t *testing.T) {
 	for _, age := range []string{"15d6m", "1h30m", "1m30s", "5ms1d", "1.5d", "365.25d", "365.2425d", "1.095h"} {
 		require.NoError(t, setCutoff(new(time.Time))(age))
 	}
-}
-
-func TestLongDryRunByAgeCountsAll(t *testing.T) {
-	const preview, page = `{"count":1,"ids":["a"],"partial":true}`, `{"contexts":[{"id":"a"},{"id":"b"}]`
-	_, output, _ := purgeWith(7, []string{unknownField, preview, page + `,"filter":{"updated_before":"2025-01-24T12:00:15.120Z"}}`}, "--older-than", "1d", "--dry-run")
-	require.Contains(t, output, "matches: up to 2; nothing was purged")
-	_, output, _ = purgeWith(7, []string{unknownField, preview, page + `}`}, "--older-than", "1d", "--dry-run")
-	require.Contains(t, output, "this server ignores updated_before")
 }
 
 func TestListOfExceptionsIsNotOneValue(t *testing.T) {

@@ -131,7 +131,7 @@ func eventTable() map[string]event {
 		"peer_connected":        {info, "the connections to a node are up"},
 		"peer_lost":             {warn, "the connections to a node are lost; retrying"},
 		"peer_connect_failed":   {info, "a node cannot be reached; retrying"},
-		"peer_connect_rejected": {fail, "a node runs, but a new connection to it is rejected; correct the secret or the certificates before any node restarts"},
+		"peer_connect_rejected": {fail, "a node runs, but a new connection to it is rejected; correct the secret, the certificates or the release before any node restarts"},
 		"peer_refused":          {warn, "a connection to /internal/peer was rejected"},
 		"peer_snapshot_failed":  {warn, "a snapshot to another node was interrupted and is sent again"},
 		"peer_answer_too_large": {fail, "a response to another node exceeds the size limit"},

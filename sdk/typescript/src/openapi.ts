@@ -1304,7 +1304,7 @@ export interface components {
                 zone?: string;
                 /** @description Present if its drain would leave shards with fewer than three live copies. */
                 drain_warning?: string;
-                /** @description Present if it runs, but new connections from the responding node fail: `secret` or `tls`. */
+                /** @description Present if it runs, but new connections from the responding node fail: `secret`, `tls` or `release`. */
                 rejected?: string;
                 /** @description Faults of its set-up, as sentences. Absent if it has none, or cannot be reached. */
                 warnings?: string[];
