@@ -202,3 +202,20 @@ func FuzzSegment(f *testing.F) {
 		require.Empty(t, c.state.diff(again))
 	})
 }
+
+func TestNewerFormatIsNoCorruption(t *testing.T) {
+	mem := goldenFiles(t, formatVersion)
+	path := segmentPath(testDir, 2)
+	b := readAll(t, mem, path)
+	var h header
+	require.Empty(t, h.decode(b))
+	h.version++
+	h.encode(b)
+	writeAll(t, mem, path, b)
+
+	err := openErr(t, mem, int(h.groups))
+	require.ErrorIs(t, err, errNewer)
+	require.NotContains(t, err.Error(), "corrupt")
+	_, err = Salvage(mem, testDir, int(h.groups))
+	require.ErrorIs(t, err, errNewer)
+}

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 )
@@ -36,6 +37,23 @@ func (h *header) encode(b []byte) {
 	le.PutUint64(b[64:], uint64(h.preambleEnd))
 	le.PutUint32(b[headerCRCOffset:], crc32.Checksum(b[:headerCRCOffset], castagnoli))
 }
+
+// checkNotNewer returns an error if b is the intact header of a segment in a later format. That is
+// no corruption, and nothing may be salvaged from such a log.
+func checkNotNewer(path string, b []byte) error {
+	if len(b) < headerBytes || string(b[:8]) != formatMagic {
+		return nil
+	}
+	le := binary.LittleEndian
+	version := le.Uint32(b[8:])
+	isIntact := le.Uint32(b[headerCRCOffset:]) == crc32.Checksum(b[:headerCRCOffset], castagnoli)
+	if isIntact && version > formatVersion {
+		return fmt.Errorf("wal: %s has format version %d: %w", path, version, errNewer)
+	}
+	return nil
+}
+
+var errNewer = errors.New("a newer release has written it, and the data is intact: delete nothing, and install that release")
 
 // decode fills h from b and returns what is wrong with it, or "".
 func (h *header) decode(b []byte) (reason string) {

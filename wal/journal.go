@@ -89,7 +89,7 @@ func decodeJournal(b []byte) (j journal, err error) {
 		return j, nil
 	}
 	if v := le.Uint32(b[8:]); v != journalVersion {
-		return j, fmt.Errorf("its version is %d, this program reads %d", v, journalVersion)
+		return j, fmt.Errorf("has format version %d: %w", v, errNewer)
 	}
 	j.life = life{id: le.Uint64(b[12:]), mix: le.Uint64(b[20:]), version: formatVersion}
 	for b = b[journalHeader:end]; len(b) > 0; {
@@ -177,6 +177,9 @@ func pendingJournal(fsys FS, dir string) (journal, error) {
 		return journal{}, fmt.Errorf("wal: read of %s: %w", path, err)
 	}
 	j, err := decodeJournal(b)
+	if errors.Is(err, errNewer) {
+		return journal{}, fmt.Errorf("wal: %s %w", path, err)
+	}
 	if err != nil {
 		return journal{}, &CorruptionError{Path: path, Reason: err.Error()}
 	}

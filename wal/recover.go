@@ -187,6 +187,9 @@ func (r *recovery) open(id uint64) (*foundSegment, error) {
 	if err != nil && err != io.EOF {
 		return nil, fmt.Errorf("wal: read of %s: %w", s.path, err)
 	}
+	if err := checkNotNewer(s.path, b[:n]); err != nil {
+		return nil, err
+	}
 	if reason := s.h.decode(b[:n]); reason != "" {
 		return nil, s.corrupt(foundHeaderBad, 0, "%s", reason)
 	}

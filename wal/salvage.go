@@ -141,6 +141,9 @@ func (r *Remains) openAll(dir string, end logEnd) error {
 		}
 		var b [headerBytes]byte
 		_, _ = s.file.ReadAt(b[:], 0) // what cannot be read is no header
+		if err := checkNotNewer(s.path, b[:]); err != nil {
+			return err
+		}
 		if reason := s.h.decode(b[:]); reason != "" || s.h.id != id {
 			// Records need no more of the header than the salt.
 			r.find("%s: %s", s.path, cmp.Or(reason, "its header is that of another segment"))

@@ -145,6 +145,9 @@ func (h *file) load() error {
 	if err != nil {
 		return err
 	}
+	if err := checkNotNewer(h.path, b); err != nil {
+		return err
+	}
 	if problem := checkHeader(b, h.shard, h.from, h.to); problem != "" {
 		return h.damaged(0, problem)
 	}

@@ -281,6 +281,18 @@ func TestGolden(t *testing.T) {
 	check(t, s, 3, m)
 }
 
+func TestNewerFormatIsNotHealed(t *testing.T) {
+	b, err := os.ReadFile(filepath.Join("testdata", "v1.hist"))
+	require.NoError(t, err)
+	le.PutUint32(b[8:], formatVersion+1)
+	le.PutUint32(b[60:], checksum(b[:60]))
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(3, 1, 1)), b, 0o600))
+	_, err = Open(Options{Dir: dir, Shards: 4, Heal: true})
+	require.ErrorContains(t, err, "newer release")
+	require.NotErrorAs(t, err, new(*DamagedError))
+}
+
 func TestLostFileStopsTheStart(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir})
