@@ -298,8 +298,8 @@ perturb: ## tests of a copy of the product with pauses between its statements, a
 	$(GO) run ./jepsen/perturb -out bin/perturbed
 	cd bin/perturbed && $(GO) build ./... && FASTPACA_TEST_ALL=1 PERTURB=$(PERTURB) CGO_ENABLED=1 nice -n 5 $(GO) test -race -count=1 -timeout 60m $(PERTURB_PKGS)
 
-upgrade-all: build ## clusters of each release to this build and back, node by node under load; about 12 minutes
-	FASTPACA_TEST_ALL=1 $(WITH_BINARY) $(SEARCH) -v -run 'TestReleases|TestClusterUpgrade' ./jepsen -releases
+upgrade-all: build ## a cluster of each release to this build: the previous one node by node and back, earlier ones after a full stop
+	FASTPACA_TEST_ALL=1 $(WITH_BINARY) $(SEARCH) -v -run 'TestReleases|TestClusterUpgrade|TestUpgradeAfterFullStop' ./jepsen -releases
 
 archive-outage: build ## Postgres stops for a minute under load, frozen and killed; about 6 minutes
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestArchiveOutage ./cmd/fastpaca/node -outage 1m

@@ -16,12 +16,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var everyRelease = flag.Bool("releases", false, "roll clusters of every release to this build and back")
+var everyRelease = flag.Bool("releases", false, "upgrade a cluster of every release to this build")
 
-// TestReleases replaces the nodes of a cluster one after the other, under load: from each release
-// to this build, back, and up again. While the rules are those of the release no answer may change,
-// whichever nodes are old, except for windows that each build derives. In the end each replica must
-// have the same windows.
+// TestReleases upgrades a cluster of each release: the previous one node by node, and earlier ones
+// after a full stop. No response may change, except for windows, which each build derives. In the
+// end each replica must have the same windows.
 func TestReleases(t *testing.T) {
 	if !*everyRelease {
 		t.Skip("takes minutes: make upgrade-all")
@@ -40,26 +39,17 @@ func TestReleases(t *testing.T) {
 				c.awaitRules(r.Rules)
 			}
 			reads := c.content(r)
-			const hold = "FASTPACA_UPGRADE=hold"
-			for _, n := range c.nodes {
-				n.env = append(slices.Clip(n.env), hold) // from its next start on
-			}
 			ws := c.writers("w", 4)
 			stop := make(chan struct{})
 			load := c.load(ws, stop)
 
-			for _, bin := range []string{"", old, ""} {
-				for _, n := range c.nodes {
-					c.restart(n, bin)
-					c.newCalls()
-					c.reads(reads, released.Exchange.AboutWindow, c.nodes...)
-				}
-			}
-			for _, n := range c.nodes {
-				n.env = slices.DeleteFunc(n.env, func(v string) bool { return v == hold })
-				c.restart(n, "")
+			if r == released.Newest() {
+				c.rollUpAndBack(old, reads)
+			} else {
+				c.stopAndUpgrade()
 			}
 			c.awaitRules(state.NewestRules)
+			c.reads(reads, released.Exchange.AboutWindow, c.nodes...)
 			close(stop)
 			load.Wait()
 			c.closeIdle()
@@ -67,6 +57,37 @@ func TestReleases(t *testing.T) {
 			c.replicas(ws, c.answers(c.nodes[0], reads))
 		})
 	}
+}
+
+// rollUpAndBack replaces one node after the other under the hold: by this build, by old, and by this
+// build again. Then it removes the hold.
+func (c *cluster) rollUpAndBack(old string, reads []released.Exchange) {
+	c.t.Helper()
+	const hold = "FASTPACA_UPGRADE=hold"
+	for _, n := range c.nodes {
+		n.env = append(slices.Clip(n.env), hold) // from its next start on
+	}
+	for _, bin := range []string{"", old, ""} {
+		for _, n := range c.nodes {
+			c.restart(n, bin)
+			c.newCalls()
+			c.reads(reads, released.Exchange.AboutWindow, c.nodes...)
+		}
+	}
+	for _, n := range c.nodes {
+		n.env = slices.DeleteFunc(n.env, func(v string) bool { return v == hold })
+		c.restart(n, "")
+	}
+}
+
+// stopAndUpgrade stops all nodes, and starts them with this build.
+func (c *cluster) stopAndUpgrade() {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		require.NoError(c.t, n.proc.Terminate(30*time.Second))
+		n.bin = ""
+	}
+	c.start()
 }
 
 // awaitRules waits until all replicas follow this version of the state machine.
@@ -95,7 +116,7 @@ func (c *cluster) content(r released.Release) []released.Exchange {
 	}
 	require.Greater(c.t, written, len(store.Writes)/2)
 	// The load adds to the list of contexts. A release without edits ignores the parameter
-	// view, so newer nodes return 503 for it.
+	// view.
 	reads := slices.DeleteFunc(append(store.History, store.Windows...), func(e released.Exchange) bool {
 		return e.Method != http.MethodGet || strings.HasPrefix(e.Path, "/v1/contexts?") ||
 			r.Rules < state.RulesLive && strings.Contains(e.Path, "view=live")
@@ -104,8 +125,8 @@ func (c *cluster) content(r released.Release) []released.Exchange {
 	return slices.DeleteFunc(c.answers(c.nodes[0], reads), func(e released.Exchange) bool { return e.Status == http.StatusNotFound })
 }
 
-// newCalls sends what the first releases do not know. While there is an old node it may be
-// refused, but must not get into its log: it would stop there, or not start again.
+// newCalls creates and edits contexts. Nothing that the previous release does not know may get into
+// the log: it would stop there, or not start again.
 func (c *cluster) newCalls() {
 	c.t.Helper()
 	for i := range contexts {

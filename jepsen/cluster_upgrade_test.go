@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,23 +19,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// firstRelease is a server that knows only the first rules for windows.
-var firstRelease = released.Releases[0].Commit
-
-// The window of a loops context: its four newest messages by the first rules. By those of today,
-// the tool step makes room for the exchange that "Bergen" refers to.
+// The window of a loops context: the tool step makes room for the exchange that "Bergen" refers to.
+// The first release returned its four newest messages.
 var (
 	windowBefore = []uint64{3, 4, 5, 6}
 	windowAfter  = []uint64{1, 2, 3, 6}
 )
 
-// TestClusterUpgrade replaces three nodes of the first release one after the other, under load.
-// Until the last one is replaced, nodes can go back, and a window is that of the build which serves
-// it. Then all replicas follow the rules of today.
-func TestClusterUpgrade(t *testing.T) {
+// TestUpgradeAfterFullStop stops three nodes of the first release, and starts two of them with this
+// build. They must serve all data while the third stays dead, and refuse it with its old build.
+func TestUpgradeAfterFullStop(t *testing.T) {
 	suite.Need(t, suite.E2E)
 	t.Parallel() // mostly waits for the cluster
-	old, err := released.Build(firstRelease, t.TempDir())
+	old, err := released.Build(released.Releases[0].Commit, t.TempDir())
 	require.NoError(t, err)
 	c := newCluster(t, 3, "FASTPACA_TAIL_KEEP=20")
 	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -43,17 +40,72 @@ func TestClusterUpgrade(t *testing.T) {
 	}
 	c.start()
 	c.loops("before")
-	c.windows("before", windowBefore)
+	c.windows("before", windowBefore, c.nodes...)
+	c.long("long")
+	n3.proc.Kill()
+	for _, n := range []*node{n1, n2} {
+		require.NoError(t, n.proc.Terminate(30*time.Second))
+		n.bin = ""
+	}
+
+	env := n1.env
+	n1.env = append(slices.Clip(env), "FASTPACA_UPGRADE=hold")
+	require.Contains(t, n1.refuses(), "without FASTPACA_UPGRADE=hold")
+	n1.env = env
+
+	n1.spawn()
+	n2.spawn()
+	for _, n := range []*node{n1, n2} {
+		c.until("two nodes raise their shards", func() bool {
+			code, err := n.call("GET", "/health/ready", nil, nil)
+			return err == nil && code == http.StatusOK && n.metric("fastpaca_rules") == state.ServedRules
+		})
+	}
+	c.windows("before", windowAfter, n1, n2)
+	require.Len(t, n1.history("long"), longMessages)
+	n2.must(http.StatusCreated, "POST", "/v1/contexts/long/messages", appendBody{text("after")}, nil)
+
+	n3.spawn()
+	c.awaitLog(n1, "stop all nodes")
+	c.awaitLog(n3, "upgrade the older")
+	n3.proc.Kill()
+
+	n3.bin = ""
+	n3.spawn()
+	c.ready(n3)
+	c.awaitRules(state.NewestRules)
+	c.windows("before", windowAfter, c.nodes...)
+	require.Len(t, n3.history("long"), longMessages+1)
+}
+
+// TestClusterUpgrade replaces three nodes of the previous release one after the other, under load.
+// Under the hold, a node can roll back, and take the snapshots of this build.
+func TestClusterUpgrade(t *testing.T) {
+	suite.Need(t, suite.E2E)
+	t.Parallel()
+	previous := released.Newest()
+	old, err := released.Build(previous.Commit, t.TempDir())
+	require.NoError(t, err)
+	c := newCluster(t, 3, "FASTPACA_TAIL_KEEP=20")
+	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
+	for _, n := range c.nodes {
+		n.bin = old
+	}
+	c.start()
+	c.awaitRules(previous.Rules)
+	c.loops("before")
 	c.large()
 	ws := c.writers("w", 4)
 	c.pause = 20 * time.Millisecond
 	stop := make(chan struct{})
 	load := c.load(ws, stop)
 
-	c.restart(n1, "")
-	c.restart(n2, "")
-	c.tooEarly("before")
-	c.windows("before", windowBefore, windowAfter)
+	env := n2.env
+	n2.env = append(slices.Clip(env), "FASTPACA_UPGRADE=hold")
+	for _, n := range c.nodes {
+		c.restart(n, "")
+		c.windows("before", windowAfter, c.nodes...)
+	}
 	c.long("long")
 	for _, file := range []string{"fastpaca_shard_snapshots_total", "fastpaca_history_written_bytes_total"} {
 		c.until("the new version has written files of all kinds", func() bool { return n1.metric(file) > 0 })
@@ -62,24 +114,26 @@ func TestClusterUpgrade(t *testing.T) {
 	require.Len(t, n1.history("long"), longMessages)
 	require.NoError(t, n3.proc.Terminate(30*time.Second))
 	require.NoError(t, os.RemoveAll(n3.dir))
+	n3.bin = old
 	n3.spawn() // takes snapshots of the new version
 	c.ready(n3)
 	c.until("n3 has snapshots of n2", func() bool { return n2.metric("fastpaca_raft_snapshots_sent_total") > 0 })
-	require.Zero(t, n2.metric("fastpaca_rules"))
+	require.EqualValues(t, previous.Rules, n2.metric("fastpaca_rules"))
 	c.loops("between")
-	c.windows("between", windowBefore, windowAfter)
 
-	c.restart(n1, "")
-	c.restart(n3, "")
+	n2.env = env
 	for _, n := range c.nodes {
-		c.until("all shards follow the new rules", func() bool { return n.metric("fastpaca_rules") == state.NewestRules })
+		c.restart(n, "")
 	}
+	c.awaitRules(state.NewestRules)
 	c.loops("after")
-	c.refusesOld(old)
-	c.tooLate(n3, old)
+	if previous.Rules < state.NewestRules {
+		c.refusesOld(old)
+		c.tooLate(n3, old)
+	}
 	for _, n := range c.nodes { // each time others lead, and answer from their replicas
 		for _, name := range []string{"before", "between", "after"} {
-			c.windows(name, windowAfter)
+			c.windows(name, windowAfter, c.nodes...)
 		}
 		c.restart(n, "")
 	}
@@ -87,6 +141,16 @@ func TestClusterUpgrade(t *testing.T) {
 	load.Wait()
 	c.closeIdle()
 	c.check(ws)
+}
+
+// awaitLog waits until the log of n has a text.
+func (c *cluster) awaitLog(n *node, text string) {
+	c.t.Helper()
+	c.until("a log has "+text, func() bool {
+		log, err := os.ReadFile(n.log)
+		require.NoError(c.t, err)
+		return strings.Contains(string(log), text)
+	})
 }
 
 // restart ends n as an operator does, and starts it with the program bin (see node.bin).
@@ -163,11 +227,11 @@ func (c *cluster) long(id string) {
 	}
 }
 
-// windows demands of every node one of the lists of seqs in want for all contexts of a name.
-func (c *cluster) windows(name string, want ...[]uint64) {
+// windows demands of each node the same seqs for all contexts of a name.
+func (c *cluster) windows(name string, want []uint64, nodes ...*node) {
 	c.t.Helper()
 	for i := range contexts {
-		for _, n := range c.nodes {
+		for _, n := range nodes {
 			var got struct{ Messages []message }
 			c.until("a window is read", func() bool {
 				code, err := n.call("GET", fmt.Sprintf("/v1/contexts/%s-%d/context", name, i), nil, &got)
@@ -177,27 +241,7 @@ func (c *cluster) windows(name string, want ...[]uint64) {
 			for _, m := range got.Messages {
 				seqs = append(seqs, m.Seq)
 			}
-			require.Contains(c.t, want, seqs, "%s-%d", name, i)
-		}
-	}
-}
-
-// tooEarly sends calls that older nodes do not know. None of them may get into a log: those nodes
-// would stop there.
-func (c *cluster) tooEarly(name string) {
-	c.t.Helper()
-	for i := range contexts {
-		for _, n := range c.nodes {
-			for _, call := range [][3]string{
-				{"POST", "/summaries", `{"through_seq":2,"messages":[{"role":"user","parts":[{"type":"text","text":"They talked."}]}]}`},
-				{"POST", "/summaries/claim", `{"ttl_ms":1000}`},
-				{"POST", "/usage", `{"used_tokens":10,"input_tokens":20}`},
-				{"PUT", "", `{"policy":{"strategy":"budget"}}`},
-			} {
-				code, err := n.call(call[0], fmt.Sprintf("/v1/contexts/%s-%d%s", name, i, call[1]), []byte(call[2]), nil)
-				require.NoError(c.t, err)
-				require.GreaterOrEqual(c.t, code, 400, "%s %s", call[0], call[1])
-			}
+			require.Equal(c.t, want, seqs, "%s-%d", name, i)
 		}
 	}
 }
@@ -208,7 +252,7 @@ func (c *cluster) tooLate(n *node, bin string) {
 	c.t.Helper()
 	require.NoError(c.t, n.proc.Terminate(30*time.Second))
 	n.bin = bin
-	require.Regexp(c.t, "it has format version [23], this build knows 1|unknown kind|cannot be applied", n.refuses())
+	require.Regexp(c.t, "install the newer release", n.refuses())
 	n.bin = ""
 	n.spawn()
 	c.ready(n)
@@ -220,11 +264,7 @@ func (c *cluster) refusesOld(bin string) {
 	n := newNode(c.t, c.t.TempDir(), append(smallEnv, "FASTPACA_NODE_NAME=late", "FASTPACA_CLUSTER_SEED="+c.nodes[0].addr.String())...)
 	n.bin = bin
 	n.spawn()
-	c.until("the old node says why it gets no place", func() bool {
-		log, err := os.ReadFile(n.log)
-		require.NoError(c.t, err)
-		return strings.Contains(string(log), "too old for this cluster")
-	})
+	c.awaitLog(n, "too old for this cluster")
 	n.proc.Kill()
 }
 

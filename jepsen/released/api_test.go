@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAPI: a program written against an older version gets the answers that it got then.
+// TestAPI: a program written against the previous release gets the answers that it got then.
 func TestAPI(t *testing.T) {
 	eachRelease(t, "api.json", func(t *testing.T, dir string) {
 		t.Parallel() // several sessions wait for a timeout of their server

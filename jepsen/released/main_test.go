@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -34,15 +35,38 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// eachRelease runs test for every released version whose directory in testdata has the file.
+// eachRelease runs test for each release that has recorded a file. A file that is missing fails the
+// test, and so does one that recordedBy does not expect.
 func eachRelease(t *testing.T, file string, test func(t *testing.T, dir string)) {
-	releases, err := filepath.Glob(filepath.Join("testdata", "*", file))
+	var want []string
+	for _, number := range recordedBy(file) {
+		want = append(want, filepath.Join("testdata", strconv.Itoa(number), file))
+	}
+	found, err := filepath.Glob(filepath.Join("testdata", "*", file))
 	require.NoError(t, err)
-	require.NotEmpty(t, releases)
-	for _, file := range releases {
+	require.ElementsMatch(t, want, found)
+	t.Logf("%d releases have %s", len(want), file)
+	for _, file := range want {
 		dir := filepath.Dir(file)
 		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, dir) })
 	}
+}
+
+// recordedBy returns the numbers of the directories in testdata that must have a file.
+func recordedBy(file string) (numbers []int) {
+	first := 1
+	switch file {
+	case "postgres.archive.zst", "s3.archive.zst": // only releases that changed an archive's format
+		return []int{1, 3, 10}
+	case "backup.tar.zst":
+		first = 6
+	case "api.json": // only the previous release's programs are pinned
+		first = len(Releases)
+	}
+	for number := first; number <= len(Releases); number++ {
+		numbers = append(numbers, number)
+	}
+	return numbers
 }
 
 // start runs today's server on a data directory until the test ends.

@@ -45,7 +45,7 @@ func (n *nemesis) bootstrapOnRelease(ctx context.Context, bin string) error {
 	if err := n.c.settled(ctx, n.settleWithin()); err != nil {
 		return err
 	}
-	// The hold comes only now: a cluster that forms under it stays at version 0.
+	// The hold comes only now: a cluster of 0.12 that forms under it stays at version 0.
 	if err := n.awaitRules(ctx, released.Newest().Rules); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func check(t *testing.T, name string, api []string) {
 	}
 	files, err := filepath.Glob(filepath.Join("../testdata/*", name))
 	require.NoError(t, err)
-	require.NotEmpty(t, files)
+	require.Len(t, files, 1, "only the previous release's clients are pinned")
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
