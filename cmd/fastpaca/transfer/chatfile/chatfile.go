@@ -191,12 +191,16 @@ func Read(src io.Reader, opt Options, h Handler) (Summary, error) {
 	r.rows.byKey = map[groupKey]*group{}
 	defer r.rows.texts.close()
 	head, peekErr := in.Peek(sniffBytes) // an error of src comes again
+	firstLine, _, _ := bytes.Cut(head, []byte("\n"))
 	var err error
 	switch first := bytes.TrimSpace(head); {
 	case len(first) == 0 && peekErr == io.EOF:
 		return r.summary, ErrEmpty
 	case len(first) == 0:
 		return r.summary, cmp.Or(peekErr, ErrUnknown)
+	case bytes.IndexByte(firstLine, 0) >= 0:
+		// Names of columns match without their other characters, so UTF-16 could pass for CSV.
+		return r.summary, fmt.Errorf("%w: it is binary, UTF-32, or UTF-16 without a byte-order mark; convert text to UTF-8", ErrUnknown)
 	case first[0] == '{' || first[0] == '[':
 		err = r.readJSON(in, head)
 	default:

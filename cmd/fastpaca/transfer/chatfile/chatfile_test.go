@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
 )
 
 var update = flag.Bool("update", false, "rewrite the .golden files")
@@ -102,6 +104,21 @@ func TestSamples(t *testing.T) {
 			"padded":  []byte("\n\n" + string(bytes.TrimSpace(text))),
 		} {
 			require.Equal(t, got, printed(iotest.OneByteReader(bytes.NewReader(saved)), Options{}), "%s, %s", name, how)
+		}
+	}
+}
+
+func TestWideTextWithoutAMarkIsRejected(t *testing.T) {
+	for _, text := range []string{"role,content\nuser,hi", `{"messages":[{"role":"user","content":"hi"}]}`} {
+		for _, wide := range []encoding.Encoding{
+			unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+			unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+			utf32.UTF32(utf32.LittleEndian, utf32.UseBOM), // its mark begins like that of UTF-16
+			utf32.UTF32(utf32.BigEndian, utf32.UseBOM),
+		} {
+			saved, err := wide.NewEncoder().String(text)
+			require.NoError(t, err)
+			require.Contains(t, printed(strings.NewReader(saved), Options{}), "convert text to UTF-8", "%v", wide)
 		}
 	}
 }
