@@ -78,7 +78,8 @@ type options struct {
 	python   string
 	steady   steadyOptions
 
-	recordings string
+	recordings    string
+	postgresSaver string
 }
 
 // scenario is one part of the benchmark.
@@ -110,7 +111,7 @@ func scenarios() []scenario {
 func optionalScenarios() []scenario {
 	return []scenario{
 		wholeScenario, firstTokenScenario, stepsScenario, recallScenario, steadyScenario, nodesScenario, overloadScenario,
-		backoffScenario, floodScenario, residentScenario, peersScenario, replaceScenario, recordedScenario,
+		backoffScenario, floodScenario, residentScenario, peersScenario, replaceScenario, recordedScenario, adaptersScenario,
 	}
 }
 
@@ -133,6 +134,7 @@ func parseOptions(args []string) (o options, err error) {
 	o.replace.register(fs)
 	fs.StringVar(&o.portkey, "portkey", "", "first: the program of Portkey's gateway; default: it is left out")
 	fs.StringVar(&o.python, "python", "", "turns: an interpreter with the packages of bench/apps/python/packages.txt; default: micromamba installs one")
+	fs.StringVar(&o.postgresSaver, "postgres-saver", "", "adapters: the `directory` libs/checkpoint-postgres of LangGraph's source; default: that row is not measured")
 	o.steady.register(fs)
 	fs.StringVar(&o.recordings, "recordings", "bench/out/recordings", "recorded: the `directory` with a clone of each set, as OWNER/NAME")
 	fs.StringVar(&o.perf, "perf", "", "measure these comma-separated `sections` of PERF.md, or all, and print their tables as Markdown")

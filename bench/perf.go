@@ -23,6 +23,7 @@ type perfSection struct {
 
 var perfSections = []perfSection{
 	{"turns", "A turn, from the application's side", (*perfRun).scenario, "-only turns", ""},
+	{"adapters", "An exchange through an adapter", (*perfRun).scenario, "-only adapters", ""},
 	{"production", "Everything turned on", (*perfRun).scenario, "-only production", ""},
 	{"whole", "A whole turn", (*perfRun).scenario, "-only whole -quick", ""},
 	{"steps", "An agent's step", (*perfRun).scenario, "-only steps", ""},

@@ -141,6 +141,9 @@ func (p *Postgres) Stop() {
 // Log returns the last lines that the server logged.
 func (p *Postgres) Log() string { return p.proc.out.String() }
 
+// PID returns the id of the main process. The others are its children.
+func (p *Postgres) PID() int { return p.proc.cmd.Process.Pid }
+
 // Addr returns host and port.
 func (p *Postgres) Addr() string { return "127.0.0.1:" + strconv.Itoa(p.port) }
 

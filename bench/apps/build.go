@@ -18,29 +18,34 @@ type Commands struct {
 	Go, TypeScript, Python []string
 }
 
-// builder builds in bin/bench-apps of the checkout, where installed packages stay for the next run.
+// builder builds in a directory below bin of the checkout, where installed packages stay for the next run.
 type builder struct {
 	ctx       context.Context
 	root, dir string
 }
 
+func newBuilder(ctx context.Context, name string) (builder, error) {
+	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	if err != nil {
+		return builder{}, fmt.Errorf("find the checkout: %w", err)
+	}
+	root := filepath.Dir(strings.TrimSpace(string(module)))
+	b := builder{ctx: ctx, root: root, dir: filepath.Join(root, "bin", name)}
+	return b, os.MkdirAll(b.dir, 0o755)
+}
+
 // Build builds the applications with the clients of this checkout. python is an interpreter that
 // has the packages of python/packages.txt. If it is empty, micromamba installs one.
 func Build(ctx context.Context, python string) (c Commands, _ error) {
-	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	b, err := newBuilder(ctx, "bench-apps")
 	if err != nil {
-		return c, fmt.Errorf("find the checkout: %w", err)
-	}
-	root := filepath.Dir(strings.TrimSpace(string(module)))
-	b := builder{ctx: ctx, root: root, dir: filepath.Join(root, "bin", "bench-apps")}
-	if err := os.MkdirAll(b.dir, 0o755); err != nil {
 		return c, err
 	}
 	c.Python, err = b.buildPython(python)
 	if err != nil {
 		return c, err
 	}
-	c.TypeScript, err = b.buildTypeScript()
+	c.TypeScript, err = b.buildTypeScript("typescript")
 	if err != nil {
 		return c, err
 	}
@@ -52,7 +57,7 @@ func Build(ctx context.Context, python string) (c Commands, _ error) {
 func (b builder) source(name string) string { return filepath.Join(b.root, "bench", "apps", name) }
 
 // buildTypeScript compiles a copy of the application and the client, so that both find the same packages.
-func (b builder) buildTypeScript() ([]string, error) {
+func (b builder) buildTypeScript(source string) ([]string, error) {
 	node, err := testserver.Program("nodejs", "node")
 	if err != nil {
 		return nil, err
@@ -61,7 +66,7 @@ func (b builder) buildTypeScript() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	const app, client = "bench/apps/typescript", "sdk/typescript/src"
+	app, client := "bench/apps/"+source, "sdk/typescript/src"
 	for _, dir := range []string{app, client} {
 		if err := os.RemoveAll(filepath.Join(b.dir, dir)); err != nil {
 			return nil, err
@@ -75,7 +80,7 @@ func (b builder) buildTypeScript() ([]string, error) {
 			return nil, err
 		}
 	}
-	err = b.installOnce(b.source("typescript/package-lock.json"), func() error {
+	err = b.installOnce(b.source(source+"/package-lock.json"), func() error {
 		return b.run(npm, "ci", "--ignore-scripts", "--no-audit", "--no-fund")
 	})
 	if err != nil {
@@ -86,14 +91,8 @@ func (b builder) buildTypeScript() ([]string, error) {
 
 func (b builder) buildPython(python string) ([]string, error) {
 	if python == "" {
-		list, prefix := b.source("python/packages.txt"), filepath.Join(b.dir, "python")
-		python = filepath.Join(prefix, "bin", "python")
-		err := b.installOnce(list, func() error {
-			if _, err := exec.LookPath("micromamba"); err != nil {
-				return errors.New("micromamba is not installed: install it, or name a Python with the packages of " + list + " with -python")
-			}
-			return b.run("micromamba", "create", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", "--file", list)
-		})
+		var err error
+		python, err = b.installPython("python/packages.txt", "python")
 		if err != nil {
 			return nil, err
 		}
@@ -102,6 +101,18 @@ func (b builder) buildPython(python string) ([]string, error) {
 	vocabulary := filepath.Join(b.dir, "node_modules", "gpt-tokenizer", "data", "o200k_base.tiktoken")
 	client := filepath.Join(b.root, "sdk", "python", "src")
 	return []string{"env", "PYTHONPATH=" + client, "VOCABULARY=" + vocabulary, python, "-B", b.source("python/app.py")}, nil
+}
+
+// installPython installs the packages of a list in the environment name, and returns its interpreter.
+func (b builder) installPython(list, name string) (string, error) {
+	list, prefix := b.source(list), filepath.Join(b.dir, name)
+	err := b.installOnce(list, func() error {
+		if _, err := exec.LookPath("micromamba"); err != nil {
+			return errors.New("micromamba is not installed: install it, or for turns name a Python with the packages of " + list + " with -python")
+		}
+		return b.run("micromamba", "create", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", "--file", list)
+	})
+	return filepath.Join(prefix, "bin", "python"), err
 }
 
 // installOnce calls install unless that has succeeded before for the same list of packages.

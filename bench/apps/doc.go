@@ -21,4 +21,6 @@
 //
 // The rivals are what a careful author would write, with the fastest common libraries of each
 // language. A change must not make them slower.
+//
+// frameworks.go describes the applications of the benchmark of adapters.
 package apps

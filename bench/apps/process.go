@@ -65,19 +65,24 @@ func Start(ctx context.Context, command []string) (*Process, error) {
 }
 
 // Take has the application take a batch. After an error, the process has ended.
-func (p *Process) Take(batch Batch) (Result, error) {
+func (p *Process) Take(batch Batch) (result Result, _ error) {
+	err := p.call(batch, &result)
+	return result, err
+}
+
+// call sends one line of JSON, and reads one.
+func (p *Process) call(input, result any) error {
 	timeout := time.AfterFunc(batchTimeout, func() { _ = p.cmd.Process.Kill() })
 	defer timeout.Stop()
-	var result Result
-	err := json.NewEncoder(p.in).Encode(batch)
+	err := json.NewEncoder(p.in).Encode(input)
 	if err == nil {
-		err = p.out.Decode(&result)
+		err = p.out.Decode(result)
 	}
 	if err != nil {
 		p.Stop() // only then is its error output complete
-		return result, errors.Join(fmt.Errorf("%s: %w", p.cmd, err), errors.New(p.errors.String()))
+		return errors.Join(fmt.Errorf("%s: %w", p.cmd, err), errors.New(p.errors.String()))
 	}
-	return result, nil
+	return nil
 }
 
 // Stop ends the process, if it still runs.

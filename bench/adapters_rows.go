@@ -1,0 +1,143 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/bench/apps"
+)
+
+// The values of STORE in package apps, beside kindRedis.
+const (
+	storeAdapter  = "fastpaca"
+	storeSaveChat = "save-chat"
+	storePostgres = "postgres"
+)
+
+// adapterGroup is one framework in one language.
+type adapterGroup struct {
+	name      string
+	framework string // FRAMEWORK of package apps
+	command   func(apps.FrameworkCommands) []string
+	// rows begins with our adapter, and ends with the rival unless that is missing.
+	rows []*adapterRow
+	// missing says why the rival is not measured, or is empty.
+	missing string
+}
+
+// adapterRow is one application with its store.
+type adapterRow struct {
+	name, store string
+
+	app      *apps.Process
+	storePID int
+	ours     *server       // nil for a rival
+	cells    []adapterCell // by case
+}
+
+func adapterGroups(hasPythonSaver bool) []*adapterGroup {
+	typeScript := func(c apps.FrameworkCommands) []string { return c.TypeScript }
+	pythonLangGraph := &adapterGroup{
+		name: "LangGraph, Python", framework: "langgraph",
+		command: func(c apps.FrameworkCommands) []string { return c.PythonLangGraph },
+		rows:    []*adapterRow{{name: nameOurs, store: storeAdapter}, {name: "Postgres saver", store: storePostgres}},
+	}
+	if !hasPythonSaver {
+		pythonLangGraph.rows = pythonLangGraph.rows[:1]
+		pythonLangGraph.missing = "the Postgres saver is missing; name its source with `-postgres-saver`"
+	}
+	return []*adapterGroup{
+		{
+			name: "LangGraph, TypeScript", framework: "langgraph", command: typeScript,
+			rows: []*adapterRow{{name: nameOurs, store: storeAdapter}, {name: "Postgres saver", store: storePostgres}},
+		},
+		pythonLangGraph,
+		{
+			name: "Agents SDK, TypeScript", framework: "agents", command: typeScript,
+			rows: []*adapterRow{{name: nameOurs, store: storeAdapter}, {name: "Redis session", store: kindRedis}},
+		},
+		{
+			name: "Agents SDK, Python", framework: "agents",
+			command: func(c apps.FrameworkCommands) []string { return c.PythonAgents },
+			rows:    []*adapterRow{{name: nameOurs, store: storeAdapter}, {name: "SQLAlchemy session", store: storePostgres}},
+		},
+		{
+			name: "AI SDK", framework: "ai", command: typeScript,
+			rows: []*adapterRow{
+				{name: "`answerChat`", store: storeAdapter},
+				{name: "`loadChat` and `saveChat`", store: storeSaveChat},
+				{name: "Postgres rows", store: storePostgres},
+			},
+		},
+	}
+}
+
+// startRow starts a row's store and application, and returns the function that stops both.
+func (a *adaptersBench) startRow(group *adapterGroup, row *adapterRow) (stop func(), _ error) {
+	address, stopStore, err := a.startStoreOf(row)
+	if err != nil {
+		return nil, err
+	}
+	row.app, err = apps.Start(a.ctx, slices.Concat(group.command(a.commands), []string{group.framework, row.store, address}))
+	if err != nil {
+		stopStore()
+		return nil, err
+	}
+	return func() {
+		row.app.Stop()
+		stopStore()
+	}, nil
+}
+
+func (a *adaptersBench) startStoreOf(row *adapterRow) (address string, stop func(), _ error) {
+	switch row.store {
+	case storePostgres:
+		pg, err := testserver.StartPostgres()
+		if err != nil {
+			return "", nil, err
+		}
+		row.storePID = pg.PID()
+		return pg.URL("postgres"), pg.Stop, nil
+	case kindRedis:
+		redis, err := a.startRedis()
+		if err != nil {
+			return "", nil, err
+		}
+		row.storePID = redis.PID()
+		return redis.Addr.String(), func() { a.stop(redis.server) }, nil
+	default:
+		ours, err := a.startOurs("")
+		if err != nil {
+			return "", nil, err
+		}
+		row.ours = ours
+		row.storePID = ours.PID()
+		return ours.Addr.String(), func() { a.stop(ours) }, nil
+	}
+}
+
+// cpuByProcess returns the CPU of a server and of each of its children: Postgres has one for each connection.
+func cpuByProcess(pid int) (map[int]time.Duration, error) {
+	own, err := preciseCPU(pid)
+	if err != nil {
+		return nil, err
+	}
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
+	if err != nil {
+		return nil, err
+	}
+	used := map[int]time.Duration{pid: own}
+	for field := range strings.FieldsSeq(string(children)) {
+		child, _ := strconv.Atoi(field) // the kernel writes numbers
+		cpu, err := preciseCPU(child)
+		if err == nil { // or else it has just ended, as a vacuum's worker does
+			used[child] = cpu
+		}
+	}
+	return used, nil
+}
