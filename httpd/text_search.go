@@ -1,6 +1,7 @@
 package httpd
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"hash/fnv"
@@ -225,7 +226,9 @@ func confineScan(w *work, spec *search.Spec) error {
 		return outsidePrefix(w)
 	}
 	spec.Prefix = []byte(prefix)
-	spec.Pairs = append(spec.Pairs, w.confinedTo.Pairs()...) // also for the recall of the gateway
+	// The recall of the gateway has the owners of both headers. The first has the fields of the second.
+	owner := cmp.Or(w.callersOwner, w.confinedTo)
+	spec.Pairs = append(spec.Pairs, owner.Pairs()...)
 	if g == nil {
 		return nil
 	}

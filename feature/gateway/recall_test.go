@@ -151,3 +151,35 @@ func TestRecallAboveTheBudgetLeavesRoomForTheWindow(t *testing.T) {
 		require.Contains(t, g.body(), "4711")
 	})
 }
+
+func TestRecallHonorsEveryOwner(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		for _, org := range []string{"a", "b"} {
+			for _, team := range []string{"x", "y"} {
+				g.OK("PUT", contextPath(org+team), doc{"metadata": doc{"org": org, "team": team, "user": 1}})
+				g.tell(org+team, org+"-"+team)
+			}
+		}
+		token := g.as(g.OK("POST", "/v1/tokens", doc{"metadata": doc{"user": 1}, "scopes": []string{"generate"}}).Fields().Text("token"))
+		chats := 0
+		recalled := func(caller *rig, headers ...string) (codes []string) {
+			chats++
+			id := fmt.Sprint("new-", chats)
+			g.OK("PUT", contextPath(id), doc{"metadata": doc{"org": "b", "team": "x", "user": 1}})
+			headers = append(headers, "X-Fastpaca-Window", "recall_tokens=3000&recall_scope=user")
+			caller.OK("POST", responses, doc{"conversation": id, "input": "Which locker code?"}, headers...)
+			g.OK("DELETE", contextPath(id), nil) // the mock's reply repeats the codes
+			for _, match := range lockerCode.FindAllSubmatch(g.Last().Raw, -1) {
+				codes = append(codes, string(match[1]))
+			}
+			return codes
+		}
+		const settings, owner = "X-Fastpaca-Settings", "X-Fastpaca-Owner"
+		for _, caller := range []*rig{g, token} {
+			require.ElementsMatch(t, []string{"a-x", "a-y", "b-x", "b-y"}, recalled(caller))
+			require.ElementsMatch(t, []string{"b-x", "b-y"}, recalled(caller, settings, `{"owner":{"org":"b","user":"1"}}`))
+			require.ElementsMatch(t, []string{"a-x", "b-x"}, recalled(caller, owner, `{"team":"x"}`))
+			require.Equal(t, []string{"b-x"}, recalled(caller, settings, `{"owner":{"org":"b"}}`, owner, `{"team":"x"}`))
+		}
+	})
+}
