@@ -585,7 +585,7 @@ func (e *events) has(prefix string) bool {
 // metrics returns the series of the archive, without HELP and TYPE.
 func metrics(a *archive.Archiver) string {
 	var b, out strings.Builder
-	a.WriteMetrics(&ops.MetricsWriter{W: &b})
+	a.WriteMetrics(&ops.MetricsWriter{W: &b}, true)
 	for line := range strings.Lines(b.String()) {
 		if !strings.HasPrefix(line, "#") {
 			out.WriteString(line)
@@ -626,6 +626,12 @@ func TestMetrics(t *testing.T) {
 		if !strings.Contains(m, want) {
 			t.Errorf("no %q", want)
 		}
+	}
+	var anonymous strings.Builder
+	a.WriteMetrics(&ops.MetricsWriter{W: &anonymous}, false)
+	sum := fmt.Sprintf("fastpaca_archive_tail_size{context_id=\"/rest\"} %d\n", 250*251/2)
+	if text := anonymous.String(); !strings.Contains(text, sum) || strings.Count(text, "{context_id=") != 3 {
+		t.Errorf("without ids, want only sums such as %q in\n%s", sum, text)
 	}
 	if n := strings.Count(m, "\n"); n > 350 {
 		t.Errorf("%d series", n)

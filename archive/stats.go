@@ -70,8 +70,9 @@ func (s *stats) acked(r *run) {
 	}
 }
 
-// WriteMetrics writes every series of the archive. Any goroutine.
-func (a *Archiver) WriteMetrics(w *ops.MetricsWriter) {
+// WriteMetrics writes every series of the archive. Without withIDs, all contexts count as the rest.
+// Any goroutine.
+func (a *Archiver) WriteMetrics(w *ops.MetricsWriter, withIDs bool) {
 	s := &a.stats
 	w.Gauge("fastpaca_archive_pending_rows",
 		"Messages of shards that this node leads that are not in the archive, as of the last scan.",
@@ -97,11 +98,11 @@ func (a *Archiver) WriteMetrics(w *ops.MetricsWriter) {
 	for i, kind := range kinds {
 		w.Counter(`fastpaca_archive_failures_total{kind="`+kind+`"}`, "Flushes that failed, by kind.", s.failures[i])
 	}
-	s.lag.write(w, "fastpaca_archive_lag",
+	s.lag.write(w, withIDs, "fastpaca_archive_lag",
 		"last_seq - archived_seq of the 100 contexts that lag most; the others' sum is context_id=\"/rest\".")
-	s.tail.write(w, "fastpaca_archive_tail_size",
+	s.tail.write(w, withIDs, "fastpaca_archive_tail_size",
 		"Messages in memory of the 100 contexts with most; the others' sum is context_id=\"/rest\".")
-	s.tokens.write(w, "fastpaca_archive_llm_token_count",
+	s.tokens.write(w, withIDs, "fastpaca_archive_llm_token_count",
 		"Tokens of the 100 largest windows; the others' sum is context_id=\"/rest\".")
 }
 
@@ -169,10 +170,22 @@ func (t *top) add(context string, value uint64) {
 	}
 }
 
+// sum returns the sum of all values that were added.
+func (t *top) sum() uint64 {
+	sum := t.rest
+	for _, v := range t.heap {
+		sum += v.value
+	}
+	return sum
+}
+
 // write writes the values, largest first. Without any, the rest is written, so that the family exists.
-func (t *top) write(w *ops.MetricsWriter, family, help string) {
+func (t *top) write(w *ops.MetricsWriter, withIDs bool, family, help string) {
 	if t == nil {
 		t = &top{}
+	}
+	if !withIDs {
+		t = &top{rest: t.sum()}
 	}
 	list := slices.Clone(t.heap)
 	slices.SortFunc(list, func(a, b contextValue) int {

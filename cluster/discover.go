@@ -105,6 +105,8 @@ func (d *discovery) askAll(targets []string, q *found.Ask) {
 			switch {
 			case errors.Is(err, peer.ErrSelf):
 				d.disc.HeardSelf(addr)
+			case errors.Is(err, peer.ErrSource):
+				d.disc.Warn("source_rejected", addr, "at", addr)
 			case err == nil:
 				d.keepMissed(&r)
 				if err := d.disc.Heard(addr, q, &r); err != nil {
@@ -178,6 +180,8 @@ func (d *discovery) exchange(h peer.Hello, req []byte) []byte {
 	case m == nil && a.Join:
 		r.Refused = "this node is starting: retry"
 	case m == nil:
+	case a.Join && a.Key.Bypasses(r.Key):
+		r.Refused = "the cluster has an API key, and the new node has none: set its FASTPACA_API_KEY"
 	case a.Join:
 		r.Welcome, r.Refused = d.node.admit(a.From)
 	case a.ClusterID == m.clusterID:

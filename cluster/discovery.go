@@ -45,6 +45,10 @@ type discoveryCallbacks struct {
 func newDiscovery(ctx context.Context, opt *Options, self found.Seen, node discoveryCallbacks) *discovery {
 	disc := found.NewDiscovery(self, opt.Size, opt.Dir, found.NewUUID, opt.Rand, opt.Logf)
 	disc.NamedSeeds = haveNames(opt.Seeds)
+	disc.Key = found.KeyMissing
+	if opt.HasAPIKey {
+		disc.Key = found.KeySet
+	}
 	return &discovery{
 		ctx: ctx, opt: opt, self: self, opened: opt.Now(), node: node,
 		disc: disc, superfluous: make(chan struct{}),

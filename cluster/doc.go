@@ -6,6 +6,7 @@
 //	seeds.go        from seeds to addresses                 address.go     the advertised address
 //	whereabouts.go  members whose address changed           copied.go      two copies of one directory
 //	separate_store.go  seeds that lead to another cluster
+//	stray.go           no writes while a node may be a separate store
 //
 // Node does the rest:
 //

@@ -30,11 +30,14 @@ func (n *Node) IsRevoked(key [16]byte) bool {
 }
 
 // Revoke has all nodes refuse a token until it ends. It returns when that is in the placement
-// group's log and this node knows it. Errors: ErrOlder, ErrRevokedFull, ErrUnavailable.
+// group's log and this node knows it. Errors: ErrOlder, ErrRevokedFull, ErrStray, ErrUnavailable.
 func (n *Node) Revoke(key [16]byte, ends time.Time) error {
 	m := n.member.Load()
-	if m == nil {
+	switch n.writeCode(m) {
+	case state.CodeUnavailable:
 		return ErrUnavailable
+	case state.CodeStray:
+		return ErrStray
 	}
 	if m.machine.picture().Rules < n.opt.servedRules() {
 		return ErrOlder

@@ -9,8 +9,8 @@ import (
 
 // Nodes that each ran alone, or were each restored from a backup, stay separate stores when they
 // are given a common seed list. Behind one load balancer, a write to one would be missing on the
-// others. So a cluster of one is not ready while its seeds lead to another cluster. It still
-// responds to requests, so that its data can be exported. A cluster of several nodes is
+// others. So a cluster of one is not ready while its seeds lead to another cluster. It is a
+// stray (stray.go). A cluster of several nodes is
 // established, and keeps serving whatever its seeds lead to.
 //
 // A store that was never used has nothing to lose. Its node discards it and starts again, as with
@@ -23,6 +23,7 @@ const (
 	seedsUnchecked seedCheck = iota // the first round has not ended
 	seedsAgree
 	seedsDisagree
+	seedsMissing // see Options.LacksSeed
 )
 
 // isAloneWithSeeds reports whether this node has seeds, and is the only member of its cluster.
@@ -33,8 +34,11 @@ func (m *member) isAlone() bool {
 	return !slices.ContainsFunc(m.machine.picture().Nodes, isPeer)
 }
 
-// seedCheckOf returns the result that counts for readiness.
+// seedCheckOf returns the result that counts for readiness and for writes.
 func (d *discovery) seedCheckOf(m *member) seedCheck {
+	if d.opt.LacksSeed && m.isAlone() {
+		return seedsMissing
+	}
 	if !d.isAloneWithSeeds(m) {
 		return seedsAgree
 	}

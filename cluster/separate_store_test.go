@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -29,6 +30,9 @@ func TestSeparateStoresAreNotReady(t *testing.T) {
 		require.Equal(t, "separate_store", why)
 		require.Equal(t, 1, a.logged("separate_store"))
 		r.holds("b", 3, "b") // for an export
+		require.Equal(t, state.CodeStray, a.put("lost"))
+		require.Equal(t, state.CodeStray, b.put("lost"))
+		require.ErrorIs(t, b.Revoke([16]byte{1}, time.Now().Add(time.Hour)), ErrStray)
 
 		b.wipe()
 		b.start(r.seeds)
@@ -37,7 +41,33 @@ func TestSeparateStoresAreNotReady(t *testing.T) {
 		a.discovery.round()
 		ready, _ := a.Ready()
 		require.True(t, ready, "an established cluster keeps serving")
+		r.write("later", 3, "a")
 		r.holds("a", 3, "b")
+	})
+}
+
+func TestRivalCountsWhileItRestarts(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		a, b := r.runAlone("a", 3), r.runAlone("b", 1)
+		a.start(r.seeds)
+		b.start(r.seeds).staysUnready("separate_store")
+		b.stop()
+		a.staysUnready("separate_store")
+		r.waitReady("a")
+		r.write("more", 1, "a")
+	})
+}
+
+func TestNodeThatLacksASeedWritesOnceOthersJoin(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		a := r.runAlone("a", 3)
+		a.start(nil, func(o *Options) { o.LacksSeed = true }).staysUnready("no_cluster_seed")
+		require.Equal(t, state.CodeStray, a.put("lost"))
+		r.holds("a", 3, "a")
+
+		r.join("b", a.addr)
+		r.waitReady("a", "b")
+		r.write("more", 3, "a")
 	})
 }
 
@@ -49,14 +79,9 @@ func TestEmptyStoreYields(t *testing.T) {
 		r.waitReady("a")
 		require.Zero(t, a.logged("separate_store"))
 
-		// A client that ignores readiness makes it a second store.
-		r.write("b", 1, "b")
-		time.Sleep(2 * roundMissing)
-		b.stop()
-		a.staysUnready("separate_store") // b may only be restarting
-		r.waitReady("a")
-		b.start(r.seeds)
-		r.holds("b", 1, "b")
+		// A client that ignores readiness cannot make it a second store.
+		require.Equal(t, state.CodeStray, b.put("b-0"))
+		r.write("more", 1, "a")
 	})
 }
 

@@ -153,6 +153,8 @@ func TestCompose(t *testing.T) {
 		if seeds, _ := at(s, "environment", "FASTPACA_CLUSTER_SEED").(string); !strings.Contains(seeds, name+":4000") || strings.Count(seeds, ",") != 2 {
 			t.Errorf("%s: seeds %q", name, seeds)
 		}
+		// A secret that anyone can read here would be a way around the API key.
+		want(t, s, "${FASTPACA_CLUSTER_SECRET:-}", "environment", "FASTPACA_CLUSTER_SECRET")
 		want(t, s, "deploy/Dockerfile", "build", "dockerfile")
 		want(t, s, true, "read_only")
 		want(t, s, "65532:65532", "user")

@@ -43,7 +43,7 @@ if [ $# = 1 ]; then
 		export FASTPACA_ARCHIVE_FROM_CLUSTER
 		fastpaca rescue --yes "$dir"/* >&2
 	fi
-	unset FASTPACA_CLUSTER_SEED
+	unset FASTPACA_CLUSTER_SEED FASTPACA_CLUSTER_SIZE
 fi
 for data in "$dir"/*; do
 	fastpaca server --listen "127.0.0.1:${data##*/}" --raft-data-dir "$data" >"$data/drill.log" 2>&1 &

@@ -45,20 +45,3 @@ func TestChartMountsTheArchiveLogin(t *testing.T) {
 	f("archive: {enabled: true, adapter: s3, s3: {bucket: chats}, secret: login, mountSecret: true}",
 		"AWS_SECRET_ACCESS_KEY_FILE", "/archive-login/AWS_SECRET_ACCESS_KEY")
 }
-
-// helm install --no-hooks skips a hook, and so do tools that apply what Helm renders. No pod starts
-// without the secret, so it is an ordinary object of every revision.
-func TestChartNeedsNoHooks(t *testing.T) {
-	const secrets = "/api/v1/namespaces/chats/secrets"
-	f := func(stored map[string]string) {
-		t.Helper()
-		stored[secrets] = `{"kind": "SecretList", "apiVersion": "v1", "items": []}`
-		out, err := helm(t, fakeAPI(t, stored).URL, "", "template", "fastpaca", chart, "--dry-run=server", "--no-hooks")
-		require.NoError(t, err, out)
-		require.NotNil(t, objects(t, out)["Secret/fastpaca"])
-	}
-	f(map[string]string{})
-	// kubectl has applied this one. A tool that prunes would delete it if the chart left it out.
-	f(map[string]string{secrets + "/fastpaca": `{"kind": "Secret", "apiVersion": "v1",
-		"metadata": {"name": "fastpaca"}, "data": {"api-key": "b2xk"}}`})
-}

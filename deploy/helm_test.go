@@ -35,14 +35,14 @@ var (
 	kubeconformPath = tool("go", "tool", "-modfile=tools/kubeconform/go.mod", "-n", "kubeconform")
 )
 
-// helm runs Helm with values.yaml changed by values. It knows no cluster but the one at api.
+// helm runs Helm with values.yaml changed by the required values, and then by values. It knows no cluster but the one at api.
 func helm(t *testing.T, api, values string, args ...string) (string, error) {
 	t.Helper()
 	suite.Need(t, suite.Packages)
 	path, err := helmPath()
 	require.NoError(t, err)
 	// Without a cluster, the default version of Kubernetes depends on how Helm was built.
-	cmd := exec.Command(path, append(args, "--kube-version=1.35.0", "--namespace=chats", "--values=-")...)
+	cmd := exec.Command(path, append(args, "--kube-version=1.35.0", "--namespace=chats", "--values=testdata/required.yaml", "--values=-")...)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "KUBECONFIG=/dev/null", "HELM_KUBEAPISERVER=" + api}
 	cmd.Stdin = strings.NewReader(values)
 	out, err := cmd.CombinedOutput()
@@ -149,7 +149,7 @@ func TestChartPackage(t *testing.T) {
 	require.Contains(t, out, "helm.sh/chart: fastpaca-1.2.0-rc1")
 	out, err = helm(t, "", "", "template", "fastpaca", archive)
 	require.NoError(t, err, out)
-	require.Contains(t, out, "context-store:v1.2.0-rc1")
+	require.Contains(t, out, "REGISTRY/fastpaca:v1.2.0-rc1")
 }
 
 // variables returns the values of the server's variables in a StatefulSet; nil for one of a secret.
@@ -198,6 +198,14 @@ func TestChartValues(t *testing.T) {
 	want(t, from, "fastpaca", 0, "podSelector", "matchLabels", "app.kubernetes.io/instance")
 
 	want(t, variables(t, objects(t, render(t, "replicas: 1"))["StatefulSet/fastpaca"]), "1", "FASTPACA_CLUSTER_SIZE")
+}
+
+func TestChartHasNoDefaultImageOrSecret(t *testing.T) {
+	defaults := parse(t, read(t, chart+"/values.yaml"))
+	want(t, defaults, "", "image", "repository")
+	want(t, defaults, "", "secret", "existing")
+	require.Equal(t, render(t, ""), render(t, ""), "a render makes something random")
+	require.NotContains(t, render(t, ""), "kind: Secret")
 }
 
 // A secret that misspells api-key must not start an open cluster.
@@ -293,6 +301,8 @@ func TestChartAsKubernetesYAML(t *testing.T) {
 func TestChartRefuses(t *testing.T) {
 	for values, message := range map[string]string{
 		"replicas: 2":                              "use 1, or 3 and more",
+		"image: {repository: ''}":                  "set image.repository and image.tag",
+		"secret: {existing: ''}":                   "set secret.existing=fastpaca",
 		"replicas: three":                          "/replicas",
 		"metrics: {port: 4000}":                    "/metrics/port",
 		"networkPolicy: {scrapers: [{pods: a}]}":   "/networkPolicy/scrapers/0",
@@ -342,8 +352,6 @@ func TestChartSettings(t *testing.T) {
 // TestChartOverUpgrades renders the chart for a cluster where it is installed.
 func TestChartOverUpgrades(t *testing.T) {
 	answers := map[string]string{
-		"/api/v1/namespaces/chats/secrets/fastpaca": `{"kind": "Secret", "apiVersion": "v1",
-			"metadata": {"name": "fastpaca"}, "data": {"cluster-secret": "b2xk"}}`,
 		"/apis/apps/v1/namespaces/chats/statefulsets/fastpaca": `{"kind": "StatefulSet", "apiVersion": "apps/v1",
 			"metadata": {"name": "fastpaca"}, "spec": {"replicas": 5}}`,
 	}
@@ -351,10 +359,6 @@ func TestChartOverUpgrades(t *testing.T) {
 
 	out, err := helm(t, api.URL, "replicas: 4", "template", "fastpaca", chart, "--dry-run=server")
 	require.NoError(t, err, out)
-	secret := objects(t, out)["Secret/fastpaca"]
-	want(t, secret, "b2xk", "data", "cluster-secret")
-	require.Len(t, at(secret, "data", "api-key"), 64, "a key that is missing is made")
-	want(t, secret, "keep", "metadata", "annotations", "helm.sh/resource-policy")
 
 	// A forgotten --set replicas=5 would take two nodes away at once.
 	out, err = helm(t, api.URL, "", "template", "fastpaca", chart, "--dry-run=server")
@@ -366,7 +370,6 @@ func TestChartOverUpgrades(t *testing.T) {
 func fakeAPI(t *testing.T, stored map[string]string) *httptest.Server {
 	answers := map[string]string{
 		"/api/v1": `{"kind": "APIResourceList", "groupVersion": "v1", "resources": [
-			{"name": "secrets", "kind": "Secret", "namespaced": true, "verbs": ["get"]},
 			{"name": "persistentvolumeclaims", "kind": "PersistentVolumeClaim", "namespaced": true, "verbs": ["list"]}]}`,
 		"/apis/apps/v1": `{"kind": "APIResourceList", "groupVersion": "apps/v1", "resources": [
 			{"name": "statefulsets", "kind": "StatefulSet", "namespaced": true, "verbs": ["get"]}]}`,

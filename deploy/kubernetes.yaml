@@ -1,5 +1,5 @@
-# Three nodes as a StatefulSet. First set the storage class, and replace the image with one that you
-# have built (docs/kubernetes.md): the name below is that of the original Elixir server. Then:
+# Three nodes as a StatefulSet. First set the storage class, and replace REGISTRY/fastpaca and its
+# tag with an image that you have built (docs/kubernetes.md). Then:
 #
 #   kubectl create namespace fastpaca
 #   kubectl -n fastpaca create secret generic fastpaca \
@@ -101,7 +101,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: fastpaca}}
       containers:
         - name: fastpaca
-          image: ghcr.io/fastpaca/context-store:v0.12.0
+          image: REGISTRY/fastpaca:v0.12.0
           ports:
             - {name: http, containerPort: 4000}
             - {name: metrics, containerPort: 4001}
@@ -123,7 +123,7 @@ spec:
             # A pod that stops gets requests until every machine and ingress has taken it off its list.
             - name: FASTPACA_SHUTDOWN_DELAY_MS
               value: "5000"
-            # /metrics needs no key and may name context ids, so it stays off the clients' port.
+            # /metrics needs no key, so it stays off the clients' port.
             - name: FASTPACA_METRICS_LISTEN
               value: ":4001"
             - name: FASTPACA_CLUSTER_SECRET

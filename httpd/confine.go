@@ -90,7 +90,7 @@ func (s *Server) confineList(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	if w.untrusted() {
 		if f.Status == state.TombstonedOnly {
-			return errForbidden.New("listing deleted contexts requires the scope read")
+			return errForbidden.New("listing deleted contexts requires the scope read" + whereScopesAre)
 		}
 		setQuery(ctx, "status", statuses[state.ActiveOnly])
 	}
@@ -133,7 +133,7 @@ func filtersOwn(w *work, asked []state.Pair) error {
 // confineAppend rejects a token that requests the window with its append but may not read it.
 func (s *Server) confineAppend(ctx *fasthttp.RequestCtx, w *work) error {
 	if g := w.who.Grant; g != nil && g.Scopes&windowOperation.scopes == 0 && hasFlag(ctx, "window") {
-		return errForbidden.New("window=true requires a token with the scope read, and nothing was written")
+		return errForbidden.New("window=true requires a token with the scope read, and nothing was written" + whereScopesAre)
 	}
 	return nil
 }

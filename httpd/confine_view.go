@@ -69,7 +69,7 @@ func filterPage(ctx *fasthttp.RequestCtx, visible func(message []byte) bool) {
 // viewMessage serves one message, by its id or seq.
 func (s *Server) viewMessage(ctx *fasthttp.RequestCtx, w *work) error {
 	if hasFlag(ctx, "all") {
-		return errForbidden.New("all=true shows replaced messages, and needs the scope read")
+		return errForbidden.New("all=true shows replaced messages, and needs the scope read" + whereScopesAre)
 	}
 	visible, err := s.serveForView(ctx, w)
 	if err != nil {

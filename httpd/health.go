@@ -52,7 +52,7 @@ func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) error {
 }
 
 // appendFaults appends the field "faults", if there are any. The probe needs no credential, so only
-// a key for the whole store gets to see context ids and stacks.
+// a caller who can read the whole store gets to see context ids and stacks.
 func (s *Server) appendFaults(dst []byte, ctx *fasthttp.RequestCtx) []byte {
 	store, ok := s.node.(partialStore)
 	if !ok {
@@ -62,8 +62,7 @@ func (s *Server) appendFaults(dst []byte, ctx *fasthttp.RequestCtx) []byte {
 	if len(faults) == 0 {
 		return dst
 	}
-	who, err := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
-	if err != nil || who.Prefix != "" {
+	if !s.readsWholeStore(ctx) {
 		for i := range faults {
 			f := &faults[i]
 			f.Context, f.Reason, f.Stack = "", "", ""

@@ -22,7 +22,7 @@ import (
 // Counting takes no lock and, past the first request of a kind, allocates nothing.
 type Metrics struct {
 	set     *metrics.Set
-	extra   func(io.Writer) // Config.Metrics
+	extra   func(w io.Writer, withIDs bool) // Config.Metrics
 	log     *ops.Logger
 	audit   *ops.Logger
 	ready   func() bool
@@ -205,7 +205,7 @@ func (m *Metrics) appended(t *tally, role []byte, tokens uint32, counted bool) {
 
 // write renders everything, HELP and TYPE before each family. It does not wait for w in the middle of a
 // scrape: all is gathered first.
-func (m *Metrics) write(w io.Writer) {
+func (m *Metrics) write(w io.Writer, withIDs bool) {
 	m.fold()
 	var raw, out bytes.Buffer
 	m.set.WritePrometheus(&raw)
@@ -240,7 +240,7 @@ func (m *Metrics) write(w io.Writer) {
 		mw.Counter("fastpaca_log_write_errors_total", metricsHelp["fastpaca_log_write_errors_total"], m.log.WriteErrors()+m.audit.WriteErrors())
 	}
 	if m.extra != nil {
-		m.extra(&out)
+		m.extra(&out, withIDs)
 	}
 	w.Write(out.Bytes()) // an error is the scraper's
 }
@@ -250,19 +250,16 @@ const metricsType = "text/plain; version=0.0.4; charset=utf-8"
 // serveMetrics answers GET /metrics. After the metrics have moved, the console and `fastpaca top`
 // still read them here with their key. Series name contexts, so a key with a prefix does not do.
 func (s *Server) serveMetrics(ctx *fasthttp.RequestCtx, _ *work) error {
-	if s.cfg.MetricsMoved {
-		who, err := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
-		if err != nil || who.Name == "" || who.Prefix != "" {
-			return errNoRoute.New("the metrics are at FASTPACA_METRICS_LISTEN; here they need an API key without a prefix")
-		}
+	if s.cfg.MetricsMoved && !s.isKeyOfWholeStore(ctx.Request.Header.PeekBytes(headerAuthorization)) {
+		return errNoRoute.New("the metrics are at FASTPACA_METRICS_LISTEN; here they need an API key without a prefix")
 	}
 	ctx.SetContentType(metricsType)
-	s.metrics.write(ctx.Response.BodyWriter())
+	s.metrics.write(ctx.Response.BodyWriter(), s.readsWholeStore(ctx))
 	return nil
 }
 
-// ServeMetrics writes the metrics without authentication, for a listener of their own.
-func (s *Server) ServeMetrics(w http.ResponseWriter, _ *http.Request) {
+// ServeMetrics writes the metrics for a listener of their own. Only the ids of contexts need a key.
+func (s *Server) ServeMetrics(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", metricsType)
-	s.metrics.write(w)
+	s.metrics.write(w, s.isKeyOfWholeStore([]byte(r.Header.Get("Authorization"))))
 }

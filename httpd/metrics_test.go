@@ -120,7 +120,7 @@ func checkHistogram(t *testing.T, name string, f *metricFamily, text string) {
 
 func TestMetricsAreWellFormed(t *testing.T) {
 	s := bareServer(t)
-	s.cfg.Metrics = func(w io.Writer) {
+	s.cfg.Metrics = func(w io.Writer, _ bool) {
 		m := ops.MetricsWriter{W: w}
 		m.Counter("fastpaca_test_total", "A counter of a callback.", 3)
 		m.Gauge(`fastpaca_test_gauge{x="1"}`, "A gauge.", 1.5)
@@ -139,7 +139,7 @@ func TestMetricsAreWellFormed(t *testing.T) {
 	m.appended(&m.tallies[1], []byte("pirate\"\n"), 1_000_000_000, false)
 
 	var b bytes.Buffer
-	m.write(&b)
+	m.write(&b, true)
 	f := parseMetrics(t, b.String())
 	require.Equal(t, 1.0, f["fastpaca_messages_append_total"].samples[`fastpaca_messages_append_total{role="user",source="server"}`])
 	require.Equal(t, 1.0, f["fastpaca_messages_append_total"].samples[`fastpaca_messages_append_total{role="other",source="client"}`])

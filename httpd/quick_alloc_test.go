@@ -5,6 +5,7 @@ package httpd
 import (
 	"io"
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +47,12 @@ func TestQuickAllocatesNothing(t *testing.T) {
 	}
 }
 
+func TestCheckOfTheSourceAllocatesNothing(t *testing.T) {
+	cfg := Config{Store: &ackStore{Memory: storetest.NewMemory()}, Counter: testCounter(t)}
+	forNetwork(&cfg)
+	requireNoAllocsFrom(t, New(cfg), netip.MustParseAddr(privateAddress), longRequest(&rig{t: t}, 250))
+}
+
 // TestNamedKeysAllocateNothing on the fast path, also with a request id and with all writes
 // audited.
 func TestNamedKeysAllocateNothing(t *testing.T) {
@@ -76,8 +83,14 @@ func (c *endless) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 
 // requireNoAllocs has the quick way of s answer the same request many times.
 func requireNoAllocs(t *testing.T, s *Server, request string) {
 	t.Helper()
+	requireNoAllocsFrom(t, s, netip.Addr{}, request)
+}
+
+// requireNoAllocsFrom is requireNoAllocs for a client on another machine.
+func requireNoAllocsFrom(t *testing.T, s *Server, source netip.Addr, request string) {
+	t.Helper()
 	from := &endless{request: []byte(request)}
-	c := &conn{Conn: from, l: &listener{s: s, period: time.Second}}
+	c := &conn{Conn: from, l: &listener{s: s, period: time.Second}, source: source}
 	b := make([]byte, readBufferSize)
 	run := func() {
 		from.count = 10

@@ -20,7 +20,7 @@ import (
 // countsOf is what the metrics say about requests, but for their times.
 func countsOf(s *Server) string {
 	var all bytes.Buffer
-	s.metrics.write(&all)
+	s.metrics.write(&all, true)
 	var out strings.Builder
 	for line := range strings.Lines(all.String()) {
 		for _, name := range []string{

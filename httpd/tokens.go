@@ -13,6 +13,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 )
 
@@ -130,6 +131,8 @@ func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) error {
 		return nil
 	case errors.Is(err, cluster.ErrOlder):
 		return store.NeedsUpgrade("this call")
+	case errors.Is(err, cluster.ErrStray):
+		return store.Outcome(state.CodeStray)
 	case errors.Is(err, cluster.ErrRevokedShare):
 		return store.ErrStorageFull.New(err.Error() + "; wait until some have expired, or revoke it with a key without a prefix")
 	case errors.Is(err, cluster.ErrRevokeBusy):

@@ -65,6 +65,9 @@ type Discovery struct {
 	// others, so one that sees only itself waits settleRounds before it founds a cluster of one.
 	NamedSeeds bool
 	notAlone   uint64 // the last round in which a seed led to another node, or nowhere
+
+	// Key says whether this node has an API key.
+	Key KeyState
 }
 
 // identities is what a node knows for good. Every write is durable when it returns nil.
@@ -85,6 +88,7 @@ type sighting struct {
 	promised  string
 	elsewhere bool
 	yields    bool
+	key       KeyState
 	seedRound uint64 // the last round in which it responded at a seed address; 0: none
 	standing  Standing
 	view      []Seen
@@ -178,7 +182,7 @@ func (d *Discovery) BeginRound(seeds []string, missing int) []string {
 // Question is what to ask everybody in this round.
 func (d *Discovery) Question() Ask {
 	id := d.ids.identity()
-	a := Ask{Version: exchangeVersion, From: d.self, ClusterID: id.ClusterID, RaftID: id.RaftID, View: d.view()}
+	a := Ask{Version: exchangeVersion, From: d.self, ClusterID: id.ClusterID, RaftID: id.RaftID, View: d.view(), Key: d.Key}
 	for _, s := range d.fresh() {
 		if !s.reached && s.round-s.since >= tellRounds {
 			a.Unreached = append(a.Unreached, Seen{Name: s.Node.Name, Incarnation: s.Node.Incarnation, Address: s.at})
@@ -250,7 +254,7 @@ func (d *Discovery) Heard(addr string, a *Ask, r *Reply) error {
 	if old := d.Seen[r.From.Incarnation]; len(d.Seen) < seenMax || old != nil {
 		s := &sighting{
 			Node: r.From, at: addr, round: d.round, ClusterID: r.ClusterID, RaftID: r.RaftID, promised: r.Promised,
-			elsewhere: r.Elsewhere, standing: r.Standing, view: r.View, yields: r.Yields,
+			elsewhere: r.Elsewhere, standing: r.Standing, view: r.View, yields: r.Yields, key: r.Key,
 		}
 		if d.seeds[addr] != "" {
 			s.seedRound = d.round
@@ -259,6 +263,7 @@ func (d *Discovery) Heard(addr string, a *Ask, r *Reply) error {
 		}
 		d.Seen[r.From.Incarnation] = s
 		d.tryAdvertised(s, old)
+		d.warnOfKey(s)
 	}
 	d.Learn(r.View)
 	if own := d.ids.identity().ClusterID; own != "" && r.ClusterID != "" && own != r.ClusterID {

@@ -5,6 +5,7 @@
 //	genesis.go      the first nodes of a cluster
 //	discovery.go    founding and joining, a step machine; founding.go, promise.go and joining.go
 //	                are its parts
+//	api_key.go      nodes with and without an API key
 //	exchange.go     the questions and answers of nodes that have no cluster yet
 //
 // The step machine has no clock and no network. Package cluster asks other nodes for it.

@@ -36,6 +36,8 @@ type Ask struct {
 	// Unreached are the nodes that do not respond to the asker at the address that they advertise,
 	// each with the address at which it does respond.
 	Unreached []Seen `json:"unreached,omitempty"`
+	// Key says whether the asker has an API key.
+	Key KeyState `json:"key,omitempty"`
 }
 
 // Reply is the answer.
@@ -59,6 +61,8 @@ type Reply struct {
 	// Welcome or Refused answers ask.Join.
 	Welcome *Welcome `json:"welcome,omitempty"`
 	Refused string   `json:"refused,omitempty"`
+	// Key says whether the responder has an API key.
+	Key KeyState `json:"key,omitempty"`
 }
 
 // verdict is what the answerer knows of a genesis.

@@ -54,7 +54,7 @@ func (d *Discovery) OnlySeed() bool {
 }
 
 // circle returns this node and those who all see one another, have neither cluster nor promise, and agree that this node's
-// name is the lowest. false: it is somebody else's turn, or two nodes have one name.
+// name is the lowest. false: it is somebody else's turn, two nodes have one name, or only some have an API key.
 func (d *Discovery) circle() ([]Seen, bool) {
 	nodes := []Seen{d.self}
 	var in []*sighting
@@ -68,7 +68,7 @@ func (d *Discovery) circle() ([]Seen, bool) {
 			return nil, false
 		case s.ClusterID != "" || s.promised != "":
 			continue
-		case s.Node.Name < d.self.Name:
+		case s.Node.Name < d.self.Name, d.keysDiffer(s):
 			return nil, false
 		case !s.reached: // in the map, its address would lead nobody to it
 			continue

@@ -38,3 +38,14 @@ func inspect(path, name string) (*Directory, error) {
 
 // CheckLog returns an error if the directory had a log and has none.
 func (d *Directory) CheckLog() error { return d.missesLog() }
+
+// AwaitsCluster reports whether a data directory is new, or belongs to no cluster yet. It writes
+// nothing, and leaves every fault to OpenDirectory.
+func AwaitsCluster(path string) bool {
+	data, err := os.ReadFile(filepath.Join(path, identityFile))
+	if err != nil {
+		return errors.Is(err, os.ErrNotExist)
+	}
+	id, err := decodeIdentity(data)
+	return err == nil && id.ClusterID == ""
+}

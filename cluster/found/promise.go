@@ -14,7 +14,7 @@ func (d *Discovery) Answer(a *Ask) (Reply, error) {
 		}
 	}
 	id := d.ids.identity()
-	r := Reply{Version: exchangeVersion, From: d.self, ClusterID: id.ClusterID, RaftID: id.RaftID, Accepted: accepted}
+	r := Reply{Version: exchangeVersion, From: d.self, ClusterID: id.ClusterID, RaftID: id.RaftID, Accepted: accepted, Key: d.Key}
 	if id.ClusterID == "" {
 		r.View = d.view()
 		for _, s := range d.fresh() {

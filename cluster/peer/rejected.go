@@ -42,6 +42,10 @@ var (
 	errPlainDial = errors.New("the other node requires TLS, and this one connects without: it needs a certificate and FASTPACA_TLS_MODE=prefer")
 )
 
+// ErrSource is the error of a dial to a node that has no secret, and does not admit this one's address.
+var ErrSource = errors.New("the other node has no cluster secret, and does not accept this node's address: " +
+	"set FASTPACA_CLUSTER_SECRET on all nodes, or FASTPACA_OPEN_TO on that one")
+
 // markTLS returns an error of a TLS connection as a tlsError, unless it is the network's.
 func markTLS(err error) error {
 	var network *net.OpError
@@ -70,6 +74,8 @@ func rejectionOf(err error) Rejection {
 		return Rejection{RejectedRelease, tooFarApart.Error()}
 	case errors.Is(err, errSecret), errors.Is(err, errNoWelcome):
 		return Rejection{RejectedSecret, "the cluster secrets differ (FASTPACA_CLUSTER_SECRET, or else FASTPACA_API_KEY)"}
+	case errors.Is(err, ErrSource):
+		return Rejection{RejectedSecret, err.Error()}
 	case errors.As(err, &mismatch):
 		return Rejection{RejectedTLS, mismatch.Error()}
 	}

@@ -30,7 +30,7 @@ func TestOneVersion(t *testing.T) {
 	for file, statement := range map[string]string{
 		"CHANGELOG.md":                        "\n## X\n",
 		"deploy/helm/fastpaca/Chart.yaml":     "\nversion: X\n(#.*\n)*appVersion: vX\n",
-		"deploy/kubernetes.yaml":              "context-store:vX\n",
+		"deploy/kubernetes.yaml":              "REGISTRY/fastpaca:vX\n",
 		"deploy/package/version.sh":           "printf 'X-dev",
 		"docs/clients.md":                     "fastpaca-X.tgz",
 		"sdk/typescript/README.md":            "fastpaca-X.tgz",

@@ -18,6 +18,6 @@ scrape_configs:
     # With certificates of an authority of your own:
     # scheme: https
     # tls_config: {ca_file: ca.crt}
-    # With an archive, three metrics have chat ids as a label, which no purge removes from
-    # Prometheus. No alert or panel needs them. To drop them:
+    # With an archive and without an API key, three metrics have chat ids as a label, which no purge
+    # removes from Prometheus. No alert or panel needs them. To drop them:
     # metric_relabel_configs: [{source_labels: [context_id], regex: .+, action: drop}]

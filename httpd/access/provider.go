@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// anyClient in Provider.Clients accepts the tokens of every application, also those that name none.
+const anyClient = "*"
+
 // Provider says which tokens of an identity provider are accepted, and what they allow.
 type Provider struct {
 	On       bool
@@ -53,7 +56,7 @@ func (p *Provider) read(payload []byte) (c claims, err error) {
 // checkClient rejects tokens that the provider issued to other applications. OpenID Connect names
 // the application in azp; RFC 9068 and Cognito name it in client_id.
 func (p *Provider) checkClient(all map[string]any) error {
-	if len(p.Clients) == 0 {
+	if len(p.Clients) == 0 || slices.Contains(p.Clients, anyClient) {
 		return nil
 	}
 	azp, _ := all["azp"].(string)

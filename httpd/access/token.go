@@ -192,7 +192,8 @@ func (t *Tokens) setClaims(g *Grant, payload []byte, own bool) (err error) {
 		g.Scopes |= s
 	}
 	if c.Scopes == nil {
-		if g.Scopes = Read; !own {
+		g.Scopes = View
+		if !own {
 			g.Scopes = p.Scopes
 		}
 	}
@@ -215,7 +216,7 @@ func (t *Tokens) CanSign() bool { return t != nil && len(t.cfg.Secrets) > 0 }
 type Wish struct {
 	Contexts []string
 	Metadata map[string]any
-	Scopes   []string // nil: read
+	Scopes   []string // nil: view
 	Life     time.Duration
 	Subject  string // the claim sub; may be empty
 	Prefix   string // of the key that issues the token; the caller checks Contexts against it
@@ -228,7 +229,7 @@ func (t *Tokens) Sign(w *Wish, random [8]byte) (text, jti string, ends time.Time
 		return "", "", ends, err
 	}
 	if w.Scopes == nil {
-		w.Scopes = []string{scopes[0]}
+		w.Scopes = View.Names()
 	}
 	if _, err = ParseScopes(w.Scopes); err != nil {
 		return "", "", ends, err

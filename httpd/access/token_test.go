@@ -68,7 +68,7 @@ func TestOwnTokens(t *testing.T) {
 	g, err = tokens.Check(own(t, newSecret, good(m{"contexts": nil, "metadata": m{"user": "u7", "n": 5, "a": true}, "scopes": nil, "iat": now.Unix() + 30})))
 	require.NoError(t, err)
 	require.Equal(t, []Pair{{"a", "true"}, {"n", "5"}, {"user", "u7"}}, g.Pairs)
-	require.Equal(t, Read, g.Scopes)
+	require.Equal(t, View, g.Scopes)
 
 	refused := func(text, why string) {
 		t.Helper()

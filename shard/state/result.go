@@ -25,6 +25,7 @@ const (
 	CodeSeqConflict  // the append's first seq does not match; Result.LastSeq says how; nothing was written
 	CodeArchived     // a purge of a context that an archive has messages of; nothing was written
 	CodeCorrupt      // the context's record is corrupt, and no replica can repair it; nothing was written
+	CodeStray        // the node may be a separate store that was meant to be part of a cluster; nothing was written
 )
 
 // Conflict says what a command with CodeConflict has met.
@@ -49,7 +50,7 @@ var codeNames = [...]string{
 	CodeStorageFull: "storage_full", CodeOverloaded: "overloaded", CodeShuttingDown: "shutting_down",
 	CodeTooLarge: "too_large", CodeMetadataFull: "metadata_full",
 	CodeNotLeader: "not_leader", CodeSeqConflict: "seq_conflict",
-	CodeArchived: "archived", CodeCorrupt: "corrupt",
+	CodeArchived: "archived", CodeCorrupt: "corrupt", CodeStray: "stray",
 }
 
 // String is for logs and tests.

@@ -82,9 +82,16 @@ func eventTable() map[string]event {
 		"snapshot_installed":      {info, "a snapshot from another node was installed"},
 
 		// The cluster.
-		"cluster_founded":   {info, "the nodes named here formed a cluster"},
-		"cluster_joined":    {info, "this node joined a cluster; replicas will be moved to it"},
-		"join_refused":      {info, "the cluster cannot admit this node yet; retrying"},
+		"cluster_founded": {info, "the nodes named here formed a cluster"},
+		"cluster_joined":  {info, "this node joined a cluster; replicas will be moved to it"},
+		"join_refused":    {info, "the cluster cannot admit this node yet; retrying"},
+		"api_key_missing": {
+			warn, "a node without an API key cannot join or form a cluster with nodes that have one; set FASTPACA_API_KEY on all nodes",
+		},
+		"source_rejected": {
+			warn, "a node without a cluster secret does not accept this node's address; " +
+				"set FASTPACA_CLUSTER_SECRET on all nodes, or list this machine in that node's FASTPACA_OPEN_TO",
+		},
 		"join_too_old":      {warn, "a node was rejected because it does not support the cluster's state machine version; start the version that the other nodes run"},
 		"rules_raised":      {info, "the cluster switched to a newer state machine version; rollback to an older build is no longer possible"},
 		"founding_given_up": {info, "the nodes could not agree on forming a cluster; retrying"},
@@ -107,7 +114,7 @@ func eventTable() map[string]event {
 		"group_rescued": {warn, "a rescue continues this group from this node's replica; writes that only the lost nodes had are gone"},
 		"unused_store":  {info, "this node's own store was never used, and FASTPACA_CLUSTER_SEED leads to another one; it starts again as an empty node"},
 		"separate_store": {
-			fail, "this node is a store of its own, but FASTPACA_CLUSTER_SEED leads to another one, so it is not ready; " +
+			fail, "this node is a store of its own, but FASTPACA_CLUSTER_SEED leads to another one, so it is not ready, and rejects writes; " +
 				"keep the data of one store, and restart the other nodes with empty data directories",
 		},
 		"second_cluster": {

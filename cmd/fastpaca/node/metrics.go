@@ -14,7 +14,7 @@ import (
 
 // writeMetrics renders what the node, its log and its connections count. The series of HTTP and streams are
 // httpd's own.
-func writeMetrics(w io.Writer, node *cluster.Node, lag *lagSampler, arch *archiving, certs *certificates) {
+func writeMetrics(w io.Writer, withIDs bool, node *cluster.Node, lag *lagSampler, arch *archiving, certs *certificates) {
 	var s shard.Stats
 	node.Stats(&s)
 	var p peer.Stats
@@ -44,7 +44,7 @@ func writeMetrics(w io.Writer, node *cluster.Node, lag *lagSampler, arch *archiv
 	historyMetrics(m, &s)
 	idleMetrics(m, &s)
 	recoveryMetrics(m, node.Recovery(), time.Now())
-	arch.metrics(m)
+	arch.metrics(m, withIDs)
 	certs.metrics(m)
 }
 

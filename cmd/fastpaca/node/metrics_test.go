@@ -30,7 +30,7 @@ func TestMetricsOfANode(t *testing.T) {
 	require.Eventually(t, func() bool { ok, _ := node.Ready(); return ok }, patience, time.Millisecond)
 
 	var out bytes.Buffer
-	writeMetrics(&out, node, newLagSampler(node), nil, nil)
+	writeMetrics(&out, true, node, newLagSampler(node), nil, nil)
 	described := map[string]bool{}
 	sample := regexp.MustCompile(`^([a-z_]+)(\{[a-z_]+="[^"]*"(,[a-z_]+="[^"]*")*\})? [-+0-9.eE]+$`)
 	for _, line := range strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n") {

@@ -101,7 +101,7 @@ func TestProviderRecipes(t *testing.T) {
 func TestProviderClaims(t *testing.T) {
 	p, url := startProvider(t, "")
 	check := func(settings, token string) string {
-		env := map[string]string{"FASTPACA_JWKS_ISSUER": url, "FASTPACA_JWKS_SCOPES": "read,append"}
+		env := map[string]string{"FASTPACA_JWKS_ISSUER": url, "FASTPACA_JWKS_CLIENTS": "*", "FASTPACA_JWKS_SCOPES": "read,append"}
 		for setting := range strings.FieldsSeq(settings) {
 			name, value, _ := strings.Cut(setting, "=")
 			env["FASTPACA_JWKS_"+name] = value
@@ -174,7 +174,7 @@ func get(t *testing.T, url, credential string) (int, string) {
 func TestLargeProviderToken(t *testing.T) {
 	p, url := startProvider(t, "")
 	s := startServer(t, t.TempDir(), map[string]string{"FASTPACA_ARCHIVER_ENABLED": "false", "FASTPACA_API_KEY": "key",
-		"FASTPACA_JWKS_ISSUER": url, "FASTPACA_JWKS_SCOPES": "read,append"})
+		"FASTPACA_JWKS_ISSUER": url, "FASTPACA_JWKS_CLIENTS": "*", "FASTPACA_JWKS_SCOPES": "read,append"})
 	s.await("the keys", func() bool { return strings.Contains(s.log.String(), "jwks_loaded") })
 	token := func(groups int) string {
 		return p.sign(claims{"iss": url, "contexts": "c", "groups": strings.Fields(strings.Repeat(strings.Repeat("g", 36)+" ", groups))})

@@ -52,26 +52,6 @@ func TestGreeting(t *testing.T) {
 	f("Fastpaca listens on http://127.0.0.1:4001, in a cluster of 3 nodes. It serves when most of them run.", "127.0.0.1:4001", 3)
 }
 
-func TestAnOpenServerIsWarnedOf(t *testing.T) {
-	f := func(want bool, ip, key string) {
-		t.Helper()
-		warned := false
-		warnOpen(&settings{apiKey: key}, &net.TCPAddr{IP: net.ParseIP(ip), Port: 4000}, func(level ops.Level, _, msg string, _ ...any) {
-			warned = true
-			require.Equal(t, ops.LevelWarn, level)
-			require.Contains(t, msg, "FASTPACA_API_KEY")
-		})
-		require.Equal(t, want, warned, "%s %s", ip, key)
-	}
-	f(true, "0.0.0.0", "")
-	f(true, "::", "")
-	f(true, "10.0.0.1", "")
-	f(false, "127.0.0.1", "")
-	f(false, "127.1.2.3", "")
-	f(false, "::1", "")
-	f(false, "::", "key")
-}
-
 func TestALogLevelThatWasChosenHoldsAtATerminal(t *testing.T) {
 	f := func(want ops.Level, env map[string]string) {
 		t.Helper()
@@ -204,8 +184,11 @@ func TestShutdownDelay(t *testing.T) {
 // only.
 func TestStartAtATerminal(t *testing.T) {
 	dir, screen := t.TempDir(), &lockedBuffer{}
-	// Each start gets another port, which a node would report after a while as a new address.
-	env := map[string]string{"FASTPACA_ADVERTISE": "127.0.0.1:1"}
+	// Both starts have one port, since a node would report another as a new address.
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, ln.Close())
+	env := map[string]string{"FASTPACA_LISTEN": ln.Addr().String()}
 	log := ops.NewTerminalLogger(screen, ops.LevelWarn)
 	require.NoError(t, runOnce(t, dir, env, log, func() bool { return strings.Contains(screen.String(), "\n") }))
 	log.Close()

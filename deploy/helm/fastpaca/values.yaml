@@ -4,23 +4,20 @@
 # with the highest number, and go down one by one.
 replicas: 3
 
-# Set repository and tag to an image that you have built (docs/kubernetes.md). The default is the
-# name of the original Elixir server's image, which is a different program.
+# Required: an image that you have built (docs/kubernetes.md).
 image:
-  repository: ghcr.io/fastpaca/context-store
+  repository: ""
   tag: "" # default: the chart's appVersion
   pullPolicy: ""
   pullSecrets: [] # names
 
-# Keys of the secret: cluster-secret, which authenticates the nodes, api-key for the clients, and
-# token-secret, which signs tokens for browsers (FASTPACA_TOKEN_SECRET). A rotation adds
-# cluster-secret-previous and retired-secrets (docs/rotation.md).
-# By default the chart makes one at the first installation. It stays over upgrades and removals.
-# Argo CD and `helm template | kubectl apply` cannot see that it exists: name one of your own there.
-# A secret of your own is also in no revision, so `helm rollback` cannot undo its rotation.
+# Required: the name of a secret that you have created. The chart creates none, so that no render or
+# rollback changes it. Its keys are cluster-secret, which authenticates the nodes, api-key for the
+# clients, and optionally token-secret, which signs tokens for browsers (FASTPACA_TOKEN_SECRET).
+# A rotation adds cluster-secret-previous and retired-secrets (docs/rotation.md).
 secret:
   existing: ""
-  # Pods do not start if the secret lacks api-key, because every client would then be an admin.
+  # Pods do not start if the secret lacks api-key, because every pod of the cluster would then be an admin.
   # Set this to true for a cluster without authentication, or with only named keys.
   optionalApiKey: false
 
@@ -110,8 +107,8 @@ service:
 podDisruptionBudget:
   enabled: true
 
-# /metrics needs no key and may name context ids, so it has a port that the clients' Service does not
-# expose. 0 serves it on the clients' port, as images without FASTPACA_METRICS_LISTEN do.
+# /metrics needs no key, so it has a port that the clients' Service does not expose. 0 serves it on
+# the clients' port.
 metrics:
   port: 4001
 
@@ -128,7 +125,6 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {} # those that your Prometheus selects, such as release: kube-prometheus-stack
-  # To keep chat ids out of Prometheus: [{sourceLabels: [context_id], regex: .+, action: drop}]
   metricRelabelings: []
 
 # The alerts of docs/monitoring.md, for the Prometheus operator. They cover every cluster that
@@ -141,7 +137,7 @@ prometheusRule:
 dashboard:
   enabled: false
 
-# Alerts, dashboard and notes name pages of the manual. To make those links, set this to the URL of
+# Alerts and dashboard name pages of the manual. To make those links, set this to the URL of
 # the directory that contains your copy of docs/, such as https://git.example.com/fastpaca/blob/main
 manualUrl: ""
 

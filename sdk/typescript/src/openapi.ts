@@ -1050,7 +1050,7 @@ export interface components {
             metadata?: {
                 [key: string]: string | number | boolean;
             };
-            /** @description view and send are for browsers and apps; the others are for trusted code. Default: read. */
+            /** @description view and send are for browsers and apps; the others are for trusted code. Default: view. */
             scopes?: ("view" | "send" | "read" | "append" | "draft" | "generate")[];
             /** @description The user, for limits and the audit log. Default: derived from contexts or metadata. */
             subject?: string;

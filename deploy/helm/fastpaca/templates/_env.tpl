@@ -1,7 +1,7 @@
 {{/* The server's variables. */}}
 {{- define "fastpaca.env" -}}
 {{- $name := include "fastpaca.name" . }}
-{{- $secret := .Values.secret.existing | default $name -}}
+{{- $secret := .Values.secret.existing -}}
 - name: POD_NAME
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 - name: FASTPACA_NODE_NAME

@@ -70,6 +70,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{/* Refuses what the schema cannot see. */}}
 {{- define "fastpaca.check" -}}
+{{- if not .Values.image.repository }}
+{{- fail "image.repository is empty: build the image, push it, and set image.repository and image.tag (docs/kubernetes.md)" }}
+{{- end }}
+{{- if not .Values.secret.existing }}
+{{- $create := "secret.existing is empty: create a secret with the keys api-key and cluster-secret, and name it there (docs/kubernetes.md)." }}
+{{- $keep := "To keep the secret that an earlier chart has created, set secret.existing=%s. Helm leaves it in place; tell other tools not to prune it." }}
+{{- fail (print $create " " (printf $keep (include "fastpaca.name" .))) }}
+{{- end }}
 {{- $replicas := int .Values.replicas }}
 {{- if eq $replicas 2 }}
 {{- fail "replicas is 2: the loss of either node would stop both; use 1, or 3 and more" }}

@@ -38,7 +38,7 @@ spec:
         - --keep={{ int $backup.keep }}
       env:
         - name: FASTPACA_API_KEY
-          valueFrom: {secretKeyRef: {name: {{ .Values.secret.existing | default $name }}, key: api-key, optional: true}}
+          valueFrom: {secretKeyRef: {name: {{ .Values.secret.existing }}, key: api-key, optional: true}}
         {{- include "fastpaca.backupEnv" . | nindent 8 }}
       {{- with $backup.s3.secret }}
       envFrom:
