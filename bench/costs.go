@@ -27,7 +27,7 @@ var costWindows = []costWindow{
 	{name: "budget, keep 0.9", policy: `{"strategy":"budget","config":{"keep":0.9}}`},
 	{name: "budget, max_tool_result_tokens 300", policy: `{"strategy":"budget","config":{"max_tool_result_tokens":300}}`},
 	{name: "budget, keep_tool_results 2", policy: `{"strategy":"budget","config":{"keep_tool_results":2}}`},
-	{name: "last_n (the default)", policy: `{"strategy":"last_n"}`},
+	{name: "last_n", policy: `{"strategy":"last_n"}`},
 	{name: "skip_parts", policy: `{"strategy":"skip_parts"}`},
 	{name: "chat with pastes: sliding window", pastes: true},
 	{name: "chat with pastes: budget", policy: `{"strategy":"budget"}`, pastes: true},
