@@ -65,6 +65,7 @@ func (o Origin) isEarlier() bool {
 
 // ContextDefaults returns the settings of a context that the operation creates. It follows Prepare.
 func (op *Op) ContextDefaults() *state.Defaults {
+	// The first case is a Fallback for 0.12, whose replicas know no pin by default.
 	if op.Rules < state.RulesDefaults || op.Origin.isEarlier() {
 		return &op.store.defaults.earlier
 	}
@@ -110,16 +111,16 @@ func isFork(e *state.Ext) bool {
 
 // Adopt gives the context in View the current defaults ahead of a write, and reads it again. It is for a
 // turn of the gateway, whose model reads the window before anything is stored. It follows Prepare and Read.
-func (op *Op) Adopt() error {
+func (op *Op) Adopt() (reread bool, err error) {
 	if !op.lacksDefaults() {
-		return nil
+		return false, nil
 	}
 	cmd := op.withAdoption(state.EncodePut(op.Command(), &state.Put{ID: op.ID}))
 	if op.submit(cmd, op.View.Context()).Code != state.CodeOK {
-		return nil // as on a full disk; the write of the turn tries again
+		return false, nil // as on a full disk; the write of the turn tries again
 	}
 	if err := op.Prepare(); err != nil {
-		return err
+		return false, err
 	}
-	return op.Read()
+	return true, op.Read()
 }

@@ -137,7 +137,7 @@ func (op *Op) withLesson(cmd []byte) []byte {
 // estimatorToStore returns the name under which a put stores the estimator of its settings.
 func (op *Op) estimatorToStore(name string) string {
 	if op.Rules < state.RulesDefaults {
-		return strings.TrimPrefix(name, state.LearnedPrefix) // the previous release would not know it
+		return strings.TrimPrefix(name, state.LearnedPrefix) // Fallback for 0.12, which does not know the prefix
 	}
 	if op.Origin.LearnedEstimator && op.store.Defaults.LearnsEstimator && !state.IsLearned(name) {
 		return learned(name)
