@@ -24,7 +24,7 @@ func TestAPI(t *testing.T) {
 				data := t.TempDir()
 				s, err := session.Start(bin, data)
 				started(t, s, err, filepath.Join(data, "first"))
-				replay(t, s, session.Exchanges, APIVolatile)
+				replay(t, s, session.Exchanges, APIVolatile, true)
 				if i == 0 {
 					checkSurface(t, s, filepath.Join(dir, "surface.json"))
 				}

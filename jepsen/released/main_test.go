@@ -92,15 +92,15 @@ func started(t *testing.T, s *Server, err error, dir string) *Server {
 }
 
 // replay sends the exchanges again and wants the recorded answers. With -accept it changes those
-// that differ in windows or scores.
-func replay(t *testing.T, s *Server, recorded []Exchange, volatile Volatile) {
+// that differ in windows or scores, and those that differ in settings if acceptsSettings.
+func replay(t *testing.T, s *Server, recorded []Exchange, volatile Volatile, acceptsSettings bool) {
 	for i, e := range recorded {
 		t.Run(e.Name, func(t *testing.T) {
 			now, err := s.Do(e)
 			require.NoError(t, err)
 			accepted := 0
 			for _, d := range e.Changed(now, volatile) {
-				if *accept != "" && (e.AboutWindow(d) || isScore(d)) {
+				if *accept != "" && (e.AboutWindow(d) || isScore(d) || acceptsSettings && isSetting(d)) {
 					accepted++
 					continue
 				}
@@ -117,12 +117,17 @@ func isScore(d Difference) bool {
 	return strings.HasPrefix(d.Path, ".hits[") && strings.HasSuffix(d.Path, ".score")
 }
 
+// isSetting reports whether d is in what a change of the defaults changes for a new context.
+func isSetting(d Difference) bool {
+	return strings.HasSuffix(d.Path, ".token_budget") || strings.Contains(d.Path, ".policy.") || d.Path == ".tally"
+}
+
 // table replays a file of exchanges on one server.
 func table(t *testing.T, s *Server, file string) {
 	sessions, err := Load(file)
 	require.NoError(t, err)
 	require.NotEmpty(t, sessions[0].Exchanges)
-	replay(t, s, sessions[0].Exchanges, Errors)
+	replay(t, s, sessions[0].Exchanges, Errors, false)
 	if *accept != "" {
 		require.NoError(t, Save(file, sessions))
 	}
