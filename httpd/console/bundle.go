@@ -13,6 +13,11 @@ var (
 	comment = regexp.MustCompile(`(?m)^ *(?:/\*\*(?:[^*]|\*+[^*/])*\*+/|// .*)\n`)
 	// annotation is a type within a line, which only the type check needs.
 	annotation = regexp.MustCompile(`/\*\* @type \{[^*\n]*\} \*/ `)
+	// layout is indentation, empty lines, and comments at the end of a line. No string of a module
+	// spans lines, or has two slashes between spaces.
+	layout = regexp.MustCompile(`(?m)^\s+| +// .*`)
+	// styleLayout is the comments and indentation of a style sheet, and the spaces beside its punctuation.
+	styleLayout = regexp.MustCompile(`(?m)/\*[^*]*\*/|^ +| *([{};]) *|([:,]) +`)
 )
 
 // bundle returns the module with this name and all that it imports, as one script. Each module
@@ -47,6 +52,7 @@ func bundle(name string) (string, error) {
 			names = append(names, string(found[2]))
 		}
 		text := exported.ReplaceAllString(importLine.ReplaceAllString(string(module), "const $1 = $$$2;\n"), "$1")
+		text = layout.ReplaceAllString(text, "")
 		fmt.Fprintf(&script, "const $%s = (() => {\n%sreturn { %s };\n})();\n", name, text, strings.Join(names, ", "))
 		return nil
 	}

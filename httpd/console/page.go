@@ -64,6 +64,7 @@ func document(page, style, script, policy, sources string) *Page {
 	must(err)
 	css, err := web.ReadFile("web/" + style)
 	must(err)
+	css = styleLayout.ReplaceAll(css, []byte("$1$2"))
 	code, err := bundle(script)
 	must(err)
 	body := []byte(strings.NewReplacer("{{style}}", string(css), "{{script}}", code).Replace(string(text)))

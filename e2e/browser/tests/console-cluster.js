@@ -10,7 +10,7 @@ export default async ({ server, open }) => {
   page.setDefaultTimeout(busy);
   await page.getByText('Healthy').waitFor();
   await page.getByText('can lose a node').waitFor();
-  const node = page.getByRole('listitem').filter({ hasText: 'fastpaca-3' });
+  const node = page.getByRole('listitem').filter({ has: page.getByRole('heading', { name: 'fastpaca-3' }) });
   await node.getByRole('button', { name: 'Drain' }).click();
   await page.getByRole('dialog').getByText('a reboot needs no drain').waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Drain anyway' }).click();
@@ -21,10 +21,13 @@ export default async ({ server, open }) => {
   assert.deepEqual([drained.state, drained.replicas], ['removed', 0]);
 
   // An empty cluster is too quick for somebody who changes his mind, so this one stands still.
-  const draining = { ...status, nodes: status.nodes.map(n => ({ ...n, alive: true, state: n === drained ? 'draining' : 'active' })) };
+  const draining = { ...status, nodes: status.nodes.map(n => ({ ...n, alive: n !== drained, state: n === drained ? 'draining' : 'active' })) };
   draining.nodes[0].unfit = 'slow';
   await page.route('**/v1/cluster', route => route.fulfill({ json: draining }));
   await page.getByText('unfit to lead: slow').waitFor();
+  // A node that is down can be draining too.
+  assert.deepEqual(await node.locator('.chip').allTextContents(), ['draining', 'away']);
+  await page.getByText('1 node cannot be reached').waitFor();
   const asked = page.waitForRequest(/nodes\/fastpaca-3\/undrain$/);
   await node.getByRole('button', { name: 'Undrain' }).click();
   assert.equal((await asked).method(), 'POST');

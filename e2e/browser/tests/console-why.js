@@ -50,7 +50,7 @@ async function searches(page) {
   await box.fill('"Question 41"');
   await page.getByRole('link', { name: /Question 41.*message 41/ }).click();
   await page.locator('[data-seq="41"].found').getByText('budget of 300 tokens').waitFor();
-  assert.ok(page.url().endsWith('?seq=41&reply=200'), page.url());
+  assert.ok(page.url().endsWith('?seq=41&reply=200&q=%22Question+41%22'), page.url());
   await page.close();
 }
 

@@ -13,6 +13,8 @@ export const may = {
   contexts: undefined,
   /** @type {Record<string, string> | undefined} The metadata that a token is limited to. */
   metadata: undefined,
+  /** The start of all ids that it reaches. */
+  prefix: '',
 };
 
 /** Fills may for the current key. */
@@ -25,4 +27,5 @@ export async function readAccess() {
   may.drain = role === 'admin' && !prefix;
   may.contexts = contexts;
   may.metadata = metadata;
+  may.prefix = prefix ?? '';
 }

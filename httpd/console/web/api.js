@@ -21,6 +21,14 @@ export class ApiError extends Error {
     this.status = status;
     this.body = body;
   }
+
+  /**
+   * Whether an error is the fault of the request, so that repeating it will not help.
+   * @param {unknown} error
+   */
+  static isRejection(error) {
+    return error instanceof ApiError && [400, 403, 414, 422, 431].includes(error.status);
+  }
 }
 
 /**
@@ -30,19 +38,30 @@ export class ApiError extends Error {
 export const address = path => new URL(path.replace(/^\//, ''), document.baseURI.replace(/#.*/, '')).href;
 
 /**
- * Sends a request and returns the response, whatever its status.
+ * The command that requests a path, with a placeholder for the key if the page has needed one.
+ * @param {string} path
+ * @param {string} [method]
+ */
+export function curl(path, method) {
+  const words = ['curl', method && `-X ${method}`, `'${address(path).replace(/'/g, '%27')}'`, key.get() && '-H "Authorization: Bearer $FASTPACA_API_KEY"'];
+  return words.filter(Boolean).join(' ');
+}
+
+/**
+ * Sends a request and returns the response, whatever its status. Without a signal, it has a timeout.
  * @param {string} path
  * @param {RequestInit} [init]
  */
 export async function send(path, init = {}) {
   const headers = new Headers(init.headers);
   if (key.get()) headers.set('Authorization', 'Bearer ' + key.get());
-  try {
-    return await fetch(address(path), { ...init, headers, credentials: 'omit', cache: 'no-store' });
-  } catch (error) {
-    if (init.signal?.aborted) throw error;
-    throw new ApiError(0, { message: 'The server does not respond. It may be restarting.' });
-  }
+  const signal = init.signal ?? AbortSignal.timeout(requestTimeout);
+  return fetch(address(path), { ...init, headers, signal, credentials: 'omit', cache: 'no-store' }).catch(failWithoutResponse);
+}
+
+/** @returns {never} */
+function failWithoutResponse() {
+  throw new ApiError(0, { message: 'The server does not respond. It may be restarting.' });
 }
 
 /**
@@ -61,7 +80,7 @@ async function callForText(method, path, body, signal, headers = {}) {
     headers: body === undefined ? headers : { ...headers, 'Content-Type': 'application/json' },
     body: body === undefined ? undefined : JSON.stringify(body),
   });
-  const text = await response.text();
+  const text = await response.text().catch(failWithoutResponse);
   if (response.ok) return text;
   if (response.status === 401) window.dispatchEvent(new Event('key-wanted'));
   throw new ApiError(response.status, parse(text, response.status));

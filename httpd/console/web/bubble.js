@@ -1,5 +1,6 @@
 // One message of a transcript.
 
+import { pieces } from './details.js';
 import { clock, compact, count, cut, el, foreign, json, put } from './dom.js';
 import { image } from './markdown.js';
 import { blocks, isUsers, roleOf } from './text.js';
@@ -18,7 +19,7 @@ const shownAtFirst = 20_000; // characters of a text
 function long(name, className, text) {
   if (text.length <= shownAtFirst) return el(name, { class: className, dir: 'auto' }, text);
   const node = el(name, { class: 'verbatim', dir: 'auto' }, cut(text, shownAtFirst),
-    el('button', { class: 'link', onclick: () => put(node, text) }, `Show all ${count(text.length)} characters`));
+    el('button', { class: 'link unfold', onclick: () => put(node, pieces(text)) }, `Show all ${count(text.length)} characters`));
   return node;
 }
 

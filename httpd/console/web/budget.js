@@ -7,9 +7,6 @@ const smallest = 100;
 const largest = 2_000_000; // tokens; larger than any model's context
 const steps = 400;         // of the slider, which is logarithmic
 
-/** @param {number} tokens */
-const toStep = tokens => Math.round((Math.log(tokens / smallest) / Math.log(largest / smallest)) * steps);
-
 /**
  * Two digits are exact enough for a question that begins with "what if".
  * @param {number} step
@@ -19,6 +16,9 @@ function toTokens(step) {
   const unit = 10 ** (Math.floor(Math.log10(exact)) - 1);
   return Math.round(exact / unit) * unit;
 }
+
+/** The budgets of the slider. They all differ, so that each press of an arrow key chooses another. */
+const stops = [...new Set(Array.from({ length: steps + 1 }, (_, step) => toTokens(step)))];
 
 /**
  * What a prompt cache will save in the next request. The transcript shows what it has saved in past ones.
@@ -46,8 +46,12 @@ export class Budget extends HTMLElement {
     this.own = 8000;
     /** @type {number | undefined} */
     this.budget = undefined;
-    this.slider = el('input', { type: 'range', min: 0, max: steps, 'aria-label': 'Budget in tokens', oninput: () => this.choose(toTokens(Number(this.slider.value))) });
+    this.slider = el('input', { type: 'range', min: 0, max: stops.length - 1, 'aria-label': 'Budget in tokens', oninput: () => this.choose(stops[Number(this.slider.value)]) });
     this.number = el('input', { type: 'number', min: 1, max: largest, step: 1, inputmode: 'numeric', 'aria-label': 'Budget in tokens, exactly', onchange: () => this.choose(Number(this.number.value)) });
+    /** Whether the field has a number that is not chosen yet. */
+    this.typing = false;
+    this.number.addEventListener('input', () => (this.typing = true));
+    this.number.addEventListener('blur', () => (this.typing = false));
     this.back = el('button', { class: 'link', onclick: () => this.choose(undefined) });
     this.save = el('button', { hidden: true }, 'Use this budget…');
     this.maySave = false;
@@ -65,6 +69,7 @@ export class Budget extends HTMLElement {
   choose(budget) {
     const valid = budget === undefined || (Number.isInteger(budget) && budget >= 1);
     this.budget = valid && budget !== this.own ? budget : undefined;
+    this.typing = false;
     this.show();
     this.dispatchEvent(new Event('change'));
   }
@@ -74,9 +79,10 @@ export class Budget extends HTMLElement {
   }
 
   show() {
-    this.slider.value = String(toStep(Math.min(largest, Math.max(smallest, this.tokens))));
+    this.slider.value = String(stops.findLastIndex(stop => stop <= this.tokens));
     this.slider.setAttribute('aria-valuetext', `${count(this.tokens)} tokens`);
-    this.number.value = String(this.tokens);
+    // Writing even the same number would drop the user's selection.
+    if (!this.typing && this.number.value !== String(this.tokens)) this.number.value = String(this.tokens);
     put(this.back, `Back to ${count(this.own)} tokens`);
     this.back.hidden = this.budget === undefined;
     this.save.hidden = this.budget === undefined || !this.maySave;

@@ -2,6 +2,7 @@
 
 import { may } from './access.js';
 import { call, get, send } from './api.js';
+import { Connection } from './connection.js';
 import { openDialog } from './details.js';
 import { count, el, foreign, notice, put, some, svg } from './dom.js';
 import { Load } from './load.js';
@@ -18,8 +19,11 @@ const tolerances = {
   nothing: 'The cluster can lose nothing: the next failure may stop shards.',
 };
 
+/** Whether a node cannot be reached. It may be draining as well. @param {any} node */
+const isAway = node => !node.alive && node.state !== 'removed';
+
 /** @param {any} node */
-const stateOf = node => (node.state === 'removed' || node.alive ? node.state ?? 'active' : 'away');
+const stateOf = node => (isAway(node) && node.state !== 'draining' ? 'away' : node.state ?? 'active');
 
 export class Cluster extends HTMLElement {
   constructor() {
@@ -27,6 +31,7 @@ export class Cluster extends HTMLElement {
     this.load = new Load();
     /** The nodes on the page, as JSON. */
     this.drawn = '';
+    this.connection = new Connection(() => this.read(), every);
   }
 
   connectedCallback() {
@@ -36,35 +41,27 @@ export class Cluster extends HTMLElement {
     this.nodes = el('ul', { class: 'nodes' });
     this.shards = el('div', { class: 'shards' });
     this.moves = el('section');
-    put(this, el('header', { class: 'title' }, el('h1', {}, 'Cluster')), this.summary, this.tolerance, this.nodes, this.moves,
+    put(this, el('header', { class: 'title' }, el('h1', {}, 'Cluster')), el('div', { class: 'verdict' }, this.summary, this.tolerance), this.nodes, this.moves,
       el('h2', {}, 'Shard leaders'), this.shards, this.load);
-    this.read();
+    this.connection.start();
   }
 
   disconnectedCallback() {
-    clearTimeout(this.timer);
+    this.connection.close();
   }
 
   async read() {
-    if (!document.hidden) {
-      try {
-        const [status, metrics] = await Promise.all([get('/v1/cluster'), send('/metrics').then(answer => answer.text())]);
-        const reading = parse(metrics, performance.now());
-        if (!this.isConnected) return;
-        this.show(status);
-        this.load.add(reading);
-      } catch (error) {
-        put(/** @type {Element} */ (this.summary), el('span', { class: 'error' }, /** @type {Error} */ (error).message));
-      }
-    }
-    if (this.isConnected) this.timer = setTimeout(() => this.read(), every);
+    // The status is shown also if a proxy hides the metrics.
+    const [status, metrics] = await Promise.all([get('/v1/cluster'), send('/metrics').then(answer => answer.text()).catch(() => '')]);
+    this.show(status);
+    if (metrics) this.load.add(parse(metrics, performance.now()));
   }
 
   /** @param {any} status An answer of GET /v1/cluster. */
   show(status) {
     const { shards, nodes, moves = [] } = status;
     const headless = shards.count - shards.with_leader;
-    const away = nodes.filter((/** @type {any} */ node) => stateOf(node) === 'away').length;
+    const away = nodes.filter(isAway).length;
     this.say(this.summary, headless ? `${some(headless, 'shard')} of ${shards.count} without a leader: their conversations reject writes`
       : away ? `All shards have a leader, but ${some(away, 'node')} cannot be reached`
         : !status.ready ? `All shards have a leader, but ${status.node} is not ready: ${status.reason}`
@@ -103,7 +100,8 @@ export class Cluster extends HTMLElement {
       const lag = node.lag ?? 0;
       return el('li', { class: state },
         el('h2', {}, el('span', { class: `dot node-${i % colours}`, 'aria-hidden': 'true' }), foreign(node.name)),
-        el('p', {}, el('span', { class: 'chip ' + state }, state), node.unfit && el('span', { class: 'chip away' }, `unfit to lead: ${node.unfit}`),
+        el('p', {}, el('span', { class: 'chip verdict ' + state }, state), state === 'draining' && isAway(node) && el('span', { class: 'chip away' }, 'away'),
+          node.unfit && el('span', { class: 'chip away' }, `unfit to lead: ${node.unfit}`),
           node.rejected && el('span', { class: 'chip away' }, `rejected: ${node.rejected}`),
           node.zone && el('span', { class: 'chip' }, `zone ${node.zone}`),
           node.self && el('span', { class: 'chip' }, 'serves this page')),
@@ -151,8 +149,7 @@ export class Cluster extends HTMLElement {
     try {
       await call('POST', `/v1/cluster/nodes/${encodeURIComponent(name)}/${what}`);
       notice(what === 'drain' ? `${name} is draining.` : `The drain of ${name} is canceled.`);
-      clearTimeout(this.timer);
-      this.read();
+      this.connection.update();
     } catch (error) {
       notice(/** @type {Error} */ (error).message);
     }

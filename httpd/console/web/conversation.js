@@ -1,23 +1,20 @@
 // A conversation: its history on the left, and on the right what the model gets of it.
 
 import { may } from './access.js';
-import { ApiError, contextPath, get } from './api.js';
+import { ApiError, get } from './api.js';
 import { Budget } from './budget.js';
+import { Chat } from './chat.js';
 import { showMessage, showRequest } from './details.js';
-import { clock, compact, count, el, foreign, isNarrow, notice, put, some, svg } from './dom.js';
-import { Follower } from './follow.js';
+import { clock, compact, count, el, foreign, isNarrow, keepFocus, notice, put, some, svg } from './dom.js';
 import { jump } from './jump.js';
 import { Log } from './log.js';
-import { changeBudget, controls, titleOf, views } from './manage.js';
+import { changeBudget } from './manage.js';
 import { Rows } from './rows.js';
 import { gone, nthShown, shownThrough, size } from './seqs.js';
 import { getWindow, Window } from './window.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
 /** @typedef {{text: string, ended?: string}} Draft */
-
-const refreshPause = 250; // between two reads of the window while messages arrive, in milliseconds
-const states = { live: 'Live', paused: 'Paused', waiting: 'Connecting…', ended: 'Ended' };
 
 /**
  * The text of a message in one line, with tool calls and their results in their own colours.
@@ -28,13 +25,10 @@ const line = message => (message.blocks.length ? message.blocks.map(block => el(
   block.kind === 'result' && ['← ', block.name && foreign(block.name), ' '],
   block.kind === 'file' && '📄 ', block.kind === 'other' && '▫ ', foreign(block.text), ' ')) : el('span', { class: 'dim' }, 'no text'));
 
-export class Conversation extends HTMLElement {
+export class Conversation extends Chat {
   /** @param {string} id */
   constructor(id) {
-    super();
-    this.id_ = id;
-    /** @type {any} */
-    this.context = undefined;
+    super(id, 'Window');
     /** @type {Window | undefined} */
     this.window = undefined;
     /** @type {Map<number, number>} */
@@ -44,7 +38,6 @@ export class Conversation extends HTMLElement {
     this.log = new Log(id, () => this.rows.refresh(), error => notice(error.message));
     this.rows = new Rows();
     this.budget = new Budget();
-    this.turn = 0;
     // LangGraph's saver writes several records for each message, and removes them from the live view.
     this.langGraph = false;
     this.showsRecords = false;
@@ -52,40 +45,20 @@ export class Conversation extends HTMLElement {
     this.concealed = [];
   }
 
-  async connectedCallback() {
-    put(this, el('p', { class: 'dim', role: 'status' }, 'Loading…'));
-    try {
-      await this.read();
-    } catch (error) {
-      const missing = error instanceof ApiError && error.status === 404;
-      put(this, el('div', { class: 'empty' }, el('h1', {}, missing ? 'No such conversation' : 'This conversation cannot be shown'),
-        el('p', {}, missing ? ['No conversation has the id ', foreign(this.id_), '.'] : /** @type {Error} */ (error).message),
-        el('p', {}, el('a', { href: '#/' }, 'All conversations'))));
-      return;
-    }
-    if (!this.isConnected) return;
+  async open() {
+    await this.read();
     this.build();
-    this.follower = new Follower(this.id_, this.context.version, event => this.event(event), state => this.showState(state));
-    if (this.context.status === 'active') this.follower.start();
-    else this.showState('ended');
-  }
-
-  disconnectedCallback() {
-    this.follower?.close();
-    clearTimeout(this.timer);
   }
 
   /** Reads the context and its window. */
   async read() {
-    const turn = ++this.turn;
-    const [context, answer] = await Promise.all([
-      get(`${contextPath(this.id_)}?edits=true`), getWindow(contextPath(this.id_), this.budget.budget)]);
+    const { budget } = this.budget;
+    const [context, answer] = await Promise.all([get(`${this.path}?edits=true`), getWindow(this.path, budget)]);
     this.langGraph ||= await this.isLangGraph(context, answer);
-    if (turn !== this.turn) return;
     this.context = context;
     this.log.last = Math.max(this.log.last, context.last_seq);
     this.places = new Map((context.edits?.moved ?? []).map((/** @type {[number, number]} */ [place, seq]) => [seq, place]));
-    this.window = new Window(answer, context, this.budget.budget);
+    this.window = new Window(answer, context, budget);
     this.budget.own = context.token_budget;
     this.budget.maySave = may.write && context.status === 'active';
     if (this.budget.budget === context.token_budget) this.budget.budget = undefined;
@@ -98,7 +71,7 @@ export class Conversation extends HTMLElement {
   async isLangGraph(context, answer) {
     if (answer.messages.length || !context.edits) return answer.messages.some((/** @type {any} */ message) => message.metadata?.langgraph);
     // A graph without a channel for messages has only records.
-    const { messages } = await get(`${contextPath(this.id_)}/messages?from_seq=-1`);
+    const { messages } = await get(`${this.path}/messages?from_seq=-1`);
     return messages[0]?.role === 'langgraph';
   }
 
@@ -111,16 +84,13 @@ export class Conversation extends HTMLElement {
   }
 
   build() {
-    this.heading = el('h1');
-    this.chips = el('span', { class: 'chips' });
-    this.state = el('button', { class: 'state', onclick: () => (this.follower?.wanted ? this.follower.stop() : this.follower?.start()) });
     this.sentence = el('p', { class: 'sentence', role: 'status' });
     this.problem = el('p', { class: 'error', role: 'alert' });
     this.sliding = el('p', { class: 'sliding' });
     this.map = el('div', { class: 'map' });
     this.legend = el('div', { class: 'legend' });
-    this.budget.addEventListener('change', () => this.refreshSoon(80));
-    this.budget.save.addEventListener('click', () => changeBudget(this.context, () => this.refresh(), this.budget.tokens));
+    this.budget.addEventListener('change', () => this.update());
+    this.budget.save.addEventListener('click', () => changeBudget(this.context, () => this.update(), this.budget.tokens));
 
     this.newer = el('button', { class: 'newer', hidden: true, onclick: () => this.rows.focusRow(this.rows.count - 1) }, 'New below ↓');
 
@@ -130,8 +100,7 @@ export class Conversation extends HTMLElement {
     this.rows.fill = (index, row) => this.fillRow(index, row);
     this.rows.onview = (from, to) => this.view(from, to);
 
-    put(this, el('header', { class: 'title' }, el('div', {}, this.heading, this.chips), el('div', { class: 'tools' }, views(this.id_, 'Window'), this.state,
-      controls(() => this.context, () => this.refresh()))),
+    put(this, this.header,
     el('section', { class: 'panel', 'aria-label': 'What the model gets' },
       el('div', { class: 'spread' }, this.sentence, el('button', { onclick: () => showRequest(this.id_, this.budget.budget) }, 'See the request')),
       this.sliding,
@@ -148,10 +117,7 @@ export class Conversation extends HTMLElement {
   show() {
     const window = /** @type {Window} */ (this.window);
     const { context } = this;
-    put(this.heading, foreign(titleOf(context)));
-    document.title = `${titleOf(context)} · Fastpaca`;
-    put(this.chips, titleOf(context) !== context.id && el('code', {}, foreign(context.id)),
-      context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
+    this.showHeader(
       window.wantsSummary && el('span', { class: 'chip budget' }, 'needs a summary'),
       window.overBudget && el('span', { class: 'chip incomplete' }, 'over its budget'));
     this.concealed = this.langGraph && !this.showsRecords ? gone(context) : [];
@@ -160,9 +126,10 @@ export class Conversation extends HTMLElement {
       `The window slides: the policy ${context.policy.strategy} keeps the newest ${count(context.policy.config.limit)} messages, `,
       'so its start keeps moving, and requests miss the prompt cache. Set ', el('code', {}, '"policy":"budget"'), ', which cuts in steps.']);
     put(this.problem);
+    this.classList.remove('rejected');
     this.budget.show();
     this.budget.draw(window);
-    this.drawMap();
+    keepFocus(this.legend, () => this.drawMap());
     this.recount();
   }
 
@@ -319,44 +286,32 @@ export class Conversation extends HTMLElement {
     el('div', { role: 'cell', class: 'cell window' }, el('span', { class: 'dim' }, 'Not in the window until it is appended')));
   }
 
-  /** @param {'live' | 'paused' | 'waiting' | 'ended'} state */
-  showState(state) {
-    this.state.className = 'state ' + state;
-    this.state.disabled = state === 'ended';
-    this.state.setAttribute('aria-label', { live: 'Live. Pause', paused: 'Paused. Resume', waiting: 'Connecting. Pause', ended: 'No more events' }[state]);
-    put(this.state, states[state]);
+  forget() {
+    this.log.forget();
   }
 
   /** @param {any} event An event of docs/api.md#events. */
   event(event) {
     switch (event.type) {
-      case 'open': // drafts that are open come again
+      case 'closed': // drafts that are open come again
         this.drafts.clear();
         return this.recount();
       case 'message':
         this.drafts.delete(event.draft);
-        if (this.concealed.length) break; // it may be a record, which the next read tells
+        if (this.concealed.length) return undefined; // it may be a record, which the next read tells
         // An event has no blocks. The log reads the message when its row is in view.
         this.log.last = Math.max(this.log.last, event.seq);
         return this.recount();
       case 'draft':
         return this.takeDraft(event);
       case 'compaction':
-        notice(`Compacted: messages ${count(event.range.from_seq)} to ${count(event.range.to_seq)}.`);
-        break;
+        return notice(`Compacted: messages ${count(event.range.from_seq)} to ${count(event.range.to_seq)}.`);
       case 'edit':
       case 'reset':
-        this.log.forget();
-        break;
-      case 'tombstoned':
-        notice('This conversation was deleted.');
-        break;
-      case 'context':
-        break;
+        return this.forget();
       default:
         return undefined;
     }
-    return this.refreshSoon(refreshPause);
   }
 
   /** @param {any} event */
@@ -368,24 +323,27 @@ export class Conversation extends HTMLElement {
     this.recount();
   }
 
-  /** @param {number} wait */
-  refreshSoon(wait) {
-    if (this.timer) return;
-    this.timer = setTimeout(() => {
-      this.timer = undefined;
-      this.refresh();
-    }, wait);
-  }
-
   async refresh() {
     try {
       await this.read();
-      if (this.isConnected) this.show();
+      this.show();
     } catch (error) {
-      const { body, message } = /** @type {ApiError} */ (error);
-      put(this.problem, body?.needed_tokens ? `The system prompt, the latest user message and the latest step need ${count(body.needed_tokens)} tokens. ` : message,
-        body?.needed_tokens && el('button', { class: 'link', onclick: () => this.budget.choose(body.needed_tokens) }, `Try ${count(body.needed_tokens)} tokens`));
+      if (!ApiError.isRejection(error)) throw error;
+      this.showRejection(/** @type {ApiError} */ (error));
     }
+  }
+
+  /**
+   * Shows why the chosen budget has no window, and hides the window of the previous one.
+   * @param {ApiError} error
+   */
+  showRejection({ body, message }) {
+    const needed = body?.needed_tokens;
+    this.classList.add('rejected');
+    put(this.sentence);
+    keepFocus(this.problem, () => put(this.problem, needed ? [
+      `The system prompt, the latest user message and the latest step need ${count(needed)} tokens. `,
+      el('button', { class: 'link', onclick: () => this.budget.choose(needed) }, `Try ${count(needed)} tokens`)] : message));
   }
 }
 customElements.define('fp-conversation', Conversation);

@@ -1,6 +1,6 @@
 // Dialogs: one message in full, and a request as a model provider gets it.
 
-import { address, contextPath, get, key } from './api.js';
+import { contextPath, curl, get } from './api.js';
 import { bytes, clock, copy, count, el, foreign, json, put } from './dom.js';
 import { blocks, getMessages, isUsers, roleOf } from './text.js';
 import { getWindow } from './window.js';
@@ -24,11 +24,16 @@ export function openDialog(title, ...children) {
   return dialog;
 }
 
+/** Removes the dialogs of a view that leaves the page. One of the class "lasting" outlives its view. */
+export function dropDialogs() {
+  for (const dialog of document.querySelectorAll('dialog:not(.lasting)')) dialog.remove();
+}
+
 /**
  * Cuts a text behind a line or a word.
  * @param {string} text
  */
-function pieces(text) {
+export function pieces(text) {
   const list = [];
   for (let from = 0, to = 0; from < text.length; from = to) {
     to = from + pieceLength;
@@ -121,6 +126,7 @@ export async function showMessage(id, seq, fate, go, turn) {
   const reply = turn?.seq;
   const body = el('div', { class: 'scroll', tabindex: 0 }, 'Loading…');
   const dialog = openDialog(`Message ${count(seq)}`, body);
+  dialog.dataset.message = String(seq);
   let next = seq;
   dialog.addEventListener('close', () => go(next));
   try {
@@ -172,7 +178,6 @@ export function showRequest(id, budget) {
     const query = new URLSearchParams({ ...(budget && { budget_tokens: String(budget) }), ...(choice.value && { format: choice.value }) });
     return `${contextPath(id)}/context${query.size ? '?' + query : ''}`;
   };
-  const curl = () => `curl '${address(path()).replace(/'/g, '%27')}'${key.get() ? ' -H "Authorization: Bearer $FASTPACA_API_KEY"' : ''}`;
   async function load() {
     const turn = ++last;
     try {
@@ -186,7 +191,7 @@ export function showRequest(id, budget) {
   }
   openDialog('What the model gets',
     el('div', { class: 'tools' }, el('label', {}, 'Format ', choice),
-      el('button', { onclick: () => copy(shown) }, 'Copy JSON'), el('button', { onclick: () => copy(curl()) }, 'Copy as curl')),
+      el('button', { onclick: () => copy(shown) }, 'Copy JSON'), el('button', { onclick: () => copy(curl(path())) }, 'Copy as curl')),
     body);
   return load();
 }

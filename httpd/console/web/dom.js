@@ -51,6 +51,29 @@ export function put(node, ...children) {
 }
 
 /**
+ * Runs a change that may replace the focused control below root. The focus stays on that control,
+ * or goes to the one with its name, or else to the one in its place.
+ * @param {Element} root
+ * @param {() => void} change
+ */
+export function keepFocus(root, change) {
+  const controls = () => /** @type {HTMLElement[]} */ ([...root.querySelectorAll('a, button, summary, [tabindex]')]);
+  const focused = /** @type {HTMLElement} */ (document.activeElement);
+  const place = root.contains(focused) ? controls().indexOf(focused) : -1;
+  change();
+  if (place < 0) return;
+  if (focused.isConnected) {
+    focused.focus({ preventScroll: true });
+    return;
+  }
+  const now = controls();
+  const nameOf = (/** @type {HTMLElement | undefined} */ control) => control?.ariaLabel ?? control?.textContent;
+  const namesake = [now[place], ...now].find(control => nameOf(control) === nameOf(focused));
+  const next = namesake ?? now[place] ?? now.at(-1);
+  next?.focus({ preventScroll: true });
+}
+
+/**
  * Shows a text of strangers: right-to-left marks in it cannot reorder what stands beside it.
  * @param {string} text
  * @param {string} [className]
@@ -58,7 +81,7 @@ export function put(node, ...children) {
 export const foreign = (text, className) => el('bdi', { class: className }, text);
 
 /** Whether the screen is that of a phone, as style.css has it. */
-export const isNarrow = () => matchMedia('(max-width: 46rem)').matches;
+export const isNarrow = () => matchMedia('(max-width: 46rem), (max-height: 30rem)').matches;
 
 const whole = new Intl.NumberFormat('en');
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });

@@ -1,6 +1,6 @@
 // Why the list has no conversations.
 
-import { address, send } from './api.js';
+import { address, curl, send } from './api.js';
 import { el, some } from './dom.js';
 import { parse } from './metrics.js';
 
@@ -23,7 +23,7 @@ async function countUnnamed() {
 /** The text of the empty list. */
 export async function describeEmpty() {
   const unnamed = await countUnnamed();
-  if (!unnamed) return ['No conversations yet. ', el('code', {}, 'curl -X PUT ' + address('/v1/contexts/chat-1')), ' creates one.'];
+  if (!unnamed) return ['No conversations yet. ', el('code', {}, curl('/v1/contexts/chat-1', 'PUT')), ' creates one.'];
   return [
     `No conversations yet. The gateway has relayed ${some(unnamed, 'request')} without the id of a conversation, and stored nothing. `,
     'Have your program ', el('a', { href: address('/docs#/gateway/createChatCompletion') }, 'send an id for each conversation'),

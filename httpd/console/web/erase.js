@@ -118,6 +118,7 @@ export function eraseUser(context) {
   async function run() {
     if (!previewed) return;
     erase.disabled = true;
+    dialog.classList.add('lasting'); // for the receipt, when the conversation is gone
     put(problem);
     try {
       const receipt = await purgeAll({ [previewed[0]]: previewed[1] });
@@ -128,6 +129,7 @@ export function eraseUser(context) {
       dialog.querySelector('button')?.focus();
     } catch (error) {
       put(problem, /** @type {Error} */ (error).message);
+      dialog.classList.remove('lasting');
       enable();
     }
   }

@@ -1,9 +1,6 @@
-// A conversation's events as they come, over restarts of the server.
+// A conversation's events as they come.
 
 import { contextPath, send } from './api.js';
-
-const pause = 1000;      // before a broken stream is opened again, in milliseconds
-const longestPause = 15_000;
 
 /**
  * Reads the events of a stream of Server-Sent Events until it ends.
@@ -26,74 +23,20 @@ async function* read(body) {
 }
 
 /**
- * Follows a conversation. While the tab is hidden it does not: browsers open six connections to a
- * server at most, for all tabs together.
+ * Passes on the events after a version until the stream ends, and returns whether it had opened.
+ * @param {string} id
+ * @param {number} version
+ * @param {AbortSignal} signal
+ * @param {(event: any) => void} onevent
  */
-export class Follower {
-  /**
-   * @param {string} id
-   * @param {number} version What the page has already.
-   * @param {(event: any) => void} onevent Also gets {type: 'open'} at each new beginning.
-   * @param {(state: 'live' | 'paused' | 'waiting' | 'ended') => void} onstate
-   */
-  constructor(id, version, onevent, onstate) {
-    this.id = id;
-    this.version = version;
-    this.onevent = onevent;
-    this.onstate = onstate;
-    this.wanted = false;
-    this.hidden = () => (document.hidden ? this.abort?.abort() : this.wanted && this.run());
-    document.addEventListener('visibilitychange', this.hidden);
+export async function follow(id, version, signal, onevent) {
+  let opened = false;
+  try {
+    const response = await send(`${contextPath(id)}/events?drafts=true&cursor=${version}`, { signal });
+    opened = response.status === 200;
+    if (opened && response.body) for await (const event of read(response.body)) onevent(event);
+  } catch {
+    // The view's next read finds out why.
   }
-
-  start() {
-    this.wanted = true;
-    this.run();
-  }
-
-  stop() {
-    this.wanted = false;
-    this.abort?.abort();
-    this.onstate('paused');
-  }
-
-  /** Ends for good. */
-  close() {
-    document.removeEventListener('visibilitychange', this.hidden);
-    this.onstate = () => {};
-    this.stop();
-  }
-
-  async run() {
-    if (document.hidden) return;
-    this.abort?.abort();
-    const abort = (this.abort = new AbortController());
-    for (let wait = pause; !abort.signal.aborted; wait = Math.min(longestPause, 2 * wait)) {
-      try {
-        const response = await send(`${contextPath(this.id)}/events?drafts=true&cursor=${this.version}`, { signal: abort.signal });
-        if (response.status === 204 || [401, 403, 404].includes(response.status)) return this.onstate('ended');
-        if (response.ok && response.body) {
-          wait = pause / 2;
-          this.onstate('live');
-          this.onevent({ type: 'open' });
-          for await (const event of read(response.body)) if (this.take(event)) return;
-        }
-      } catch {
-        if (abort.signal.aborted) return;
-      }
-      this.onstate('waiting');
-      await new Promise(resolve => setTimeout(resolve, wait));
-    }
-  }
-
-  /**
-   * Passes an event on, and returns whether it is the last.
-   * @param {any} event
-   */
-  take(event) {
-    if (event.type === 'context' || event.type === 'reset') this.version = event.version;
-    this.onevent(event);
-    if (event.type === 'tombstoned') this.onstate('ended');
-    return event.type === 'tombstoned';
-  }
+  return opened;
 }

@@ -1,10 +1,11 @@
-// Marks the words of a search in a snippet. The server's stemmers are not available here, so a word
+// Marks the words of a search in a text. The server's stemmers are not available here, so a word
 // matches if it differs from one of the query only in case, accents or a short ending, or begins with a word*.
 
 import { el } from './dom.js';
 
 const stemMin = 3;   // letters that two forms of a word share
 const endingMax = 4; // letters after them, in both forms together: "replies" and "reply"
+const marksMax = 100; // for each word of a query
 
 // Scripts that the server searches by characters, not by words.
 const unspaced = ['Han', 'Hiragana', 'Katakana', 'Hangul', 'Thai', 'Lao', 'Khmer', 'Myanmar'].map(name => `\\p{sc=${name}}`).join('');
@@ -28,15 +29,44 @@ function sameStem(a, b) {
 }
 
 /**
- * @param {string} snippet
- * @param {string} query
+ * The text nodes below an element, without those of its controls and labels.
+ * @param {Element} root
+ * @returns {Text[]}
  */
-export function highlight(snippet, query) {
-  const wanted = [...query.matchAll(wordPattern)].map(({ 0: word, index }) => ({ word: foldWord(word), prefix: query[index + word.length] === '*' }));
-  // split returns the words at odd positions, and the text between them at even ones.
-  return el('bdi', {}, snippet.split(wordPattern).map((piece, i) => {
-    const folded = foldWord(piece);
-    const matches = i % 2 === 1 && wanted.some(({ word, prefix }) => sameStem(word, folded) || (prefix && folded.startsWith(word)));
-    return matches ? el('mark', {}, piece) : piece;
-  }));
+const textsOf = root => [...root.childNodes].flatMap(node => {
+  if (node instanceof Text) return [node];
+  return node instanceof Element && !node.matches('.meta, .fate, summary, button') ? textsOf(node) : [];
+});
+
+/**
+ * Marks the words of a query below root. Returns the first mark of the rarest word, which is most
+ * likely the place that was searched for.
+ * @param {Element} root
+ * @param {string} query
+ * @returns {HTMLElement | undefined}
+ */
+export function markWords(root, query) {
+  const wanted = [...query.matchAll(wordPattern)].map(({ 0: word, index }) => (
+    { word: foldWord(word), prefix: query[index + word.length] === '*', marks: /** @type {HTMLElement[]} */ ([]) }));
+  for (const text of textsOf(root)) {
+    const pieces = [];
+    let end = 0;
+    for (const { 0: found, index } of text.data.matchAll(wordPattern)) {
+      const folded = foldWord(found);
+      const match = wanted.find(({ word, prefix }) => sameStem(word, folded) || (prefix && folded.startsWith(word)));
+      if (!match || match.marks.length === marksMax) continue;
+      const mark = el('mark', {}, found);
+      match.marks.push(mark);
+      pieces.push(text.data.slice(end, index), mark);
+      end = index + found.length;
+    }
+    if (pieces.length) text.replaceWith(...pieces, text.data.slice(end));
+  }
+  const marked = wanted.map(({ marks }) => marks).filter(marks => marks.length);
+  return marked.sort((a, b) => a.length - b.length)[0]?.[0];
+}
+
+/** @param {Element} root */
+export function unmarkWords(root) {
+  for (const mark of root.querySelectorAll('mark')) mark.replaceWith(...mark.childNodes);
 }

@@ -1,11 +1,13 @@
 // All conversations: search by id, metadata and words, the most recently updated first.
 
-import { may } from './access.js';
+import { may, readAccess } from './access.js';
 import { ApiError, contextPath, get } from './api.js';
+import { Connection } from './connection.js';
 import { actions, titleOf } from './manage.js';
-import { ago, compact, el, foreign, put, some } from './dom.js';
+import { ago, clock, compact, el, foreign, keepFocus, put, some } from './dom.js';
 import { describeEmpty } from './empty.js';
 import { Hits } from './hits.js';
+import { findMetadata, pairOf, parseSearch } from './query.js';
 import { gone, size } from './seqs.js';
 import { chatOf, foldSides, groupSides } from './sides.js';
 import { getMessages, openingWords } from './text.js';
@@ -13,25 +15,35 @@ import { getMessages, openingWords } from './text.js';
 const pageLength = 50;
 const loadedMax = 1000; // contexts for one page, with the side requests
 const typingPause = 200; // before a search begins, in milliseconds
+const every = 5000; // between two reads of the rows that are shown, in milliseconds
 
 /**
- * Turns what people type into the parameters of GET /v1/contexts: `customer=17 chat-` means the
- * metadata customer and the beginning of an id.
- * @param {string} text
+ * The parameters of GET /v1/contexts for a search; undefined if only messages can match it.
+ * @param {import('./query.js').Search} search
  */
-export function toQuery(text) {
-  const query = new URLSearchParams();
-  for (const [, name, value] of text.matchAll(/([^\s="]+)=("[^"]*"|\S*)|"[^"]*"|\S+/g)) {
-    if (name && value) query.set(`metadata[${name}]`, value.replace(/^"|"$/g, ''));
-  }
-  if (wordsOf(text)) query.set('prefix', wordsOf(text).replace(/^"|"$/g, ''));
-  query.set('order', '-updated_at');
-  query.set('limit', String(pageLength));
-  return query;
+function toQuery({ metadata, period, start }) {
+  const inReach = start.startsWith(may.prefix) || may.prefix.startsWith(start);
+  if (Object.keys(period).length || !inReach) return undefined;
+  return { ...metadata, ...(start && { prefix: start }), order: '-updated_at' };
 }
 
-/** @param {string} text What is left of it without its metadata: the words to find in messages. */
-const wordsOf = text => text.replace(/"[^"]*"|([^\s="]+=("[^"]*"|\S*))/g, (all, pair) => (pair ? '' : all)).trim();
+/**
+ * Reads contexts until it has so many that are no side requests. The result is complete for the
+ * times after its field "reach".
+ * @param {Record<string, string>} query
+ * @param {string | null} cursor
+ * @param {number} wanted
+ */
+async function readContexts(query, cursor, wanted) {
+  /** @type {any[]} */
+  const found = [];
+  do { // pages may be short, even empty
+    const page = await get('/v1/contexts?' + new URLSearchParams({ ...query, limit: String(Math.min(wanted, loadedMax)), ...(cursor && { cursor }) }));
+    found.push(...page.contexts);
+    cursor = page.next_cursor;
+  } while (cursor && found.length < loadedMax && found.filter(context => !chatOf(context)).length < wanted);
+  return { found, cursor, reach: cursor ? found.at(-1).updated_at : '' };
+}
 
 export class List extends HTMLElement {
   /** @param {string} search */
@@ -39,30 +51,37 @@ export class List extends HTMLElement {
     super();
     this.search = search;
     this.turn = 0;
-    this.hits = new Hits();
+    this.hits = new Hits({ status: 'active' });
+    this.deletedHits = new Hits({ status: 'tombstoned' });
+    this.connection = new Connection(() => this.refresh(), every);
+    /** @type {Record<string, string> | undefined} The query of the rows that are shown. */
+    this.query = undefined;
+    this.reach = '';
+    /** Whether the search has failed for a reason that may pass. */
+    this.retry = false;
     /** @type {Promise<void>} Previews are read one after the other. */
     this.previews = Promise.resolve();
     /** @type {string | null} */
     this.cursor = null;
     /** @type {any[]} The contexts of all pages that are shown. */
     this.contexts = [];
-    /** @type {WeakMap<any, HTMLElement>} */
-    this.rows = new WeakMap();
+    /** @type {Map<string, {node: HTMLElement, shows: string}>} The rows by id, each with the JSON of its contexts. */
+    this.rows = new Map();
   }
 
   connectedCallback() {
     document.title = 'Conversations · Fastpaca';
-    if (may.metadata && !this.search) this.search = Object.entries(may.metadata).map(([name, value]) => `${name}=${JSON.stringify(String(value))}`).join(' ');
     this.field = el('input', {
       type: 'search', value: this.search, 'aria-label': 'Search by words, id or metadata', placeholder: 'Words, an id, customer=17 or after:2026-01-24',
       autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off', 'aria-keyshortcuts': '/', oninput: () => this.type(),
     });
     this.status = el('p', { class: 'dim', role: 'status' });
+    this.newer = el('button', { class: 'link', hidden: true, onclick: () => this.load(true) }, 'Show newer conversations');
     this.items = el('ul', { class: 'contexts' });
     this.more = el('button', { hidden: true, onclick: () => this.load(false) }, 'Show more');
     put(this, el('header', { class: 'title' }, el('h1', {}, 'Conversations'),
       el('form', { role: 'search', onsubmit: (/** @type {Event} */ event) => { event.preventDefault(); this.open(); } }, this.field)),
-    this.status, this.items, this.more, this.hits);
+    el('div', { class: 'spread count' }, this.status, this.newer), this.items, this.more, this.hits, this.deletedHits);
     this.slash = (/** @type {KeyboardEvent} */ event) => {
       if (event.key !== '/' || /** @type {Element} */ (event.target).closest('input, select, textarea, dialog')) return;
       event.preventDefault();
@@ -70,12 +89,14 @@ export class List extends HTMLElement {
     };
     document.addEventListener('keydown', this.slash);
     this.load(true);
+    this.connection.start();
   }
 
   disconnectedCallback() {
     document.removeEventListener('keydown', /** @type {any} */ (this.slash));
     clearTimeout(this.timer);
     this.turn++;
+    this.connection.close();
   }
 
   /**
@@ -89,10 +110,7 @@ export class List extends HTMLElement {
 
   type() {
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => {
-      history.replaceState(null, '', this.field.value ? '#/?q=' + encodeURIComponent(this.field.value) : '#/');
-      this.load(true);
-    }, typingPause);
+    this.timer = setTimeout(() => this.load(true), typingPause);
   }
 
   /** Enter opens the only result. */
@@ -104,62 +122,132 @@ export class List extends HTMLElement {
     else links[0]?.focus();
   }
 
-  /** @param {boolean} anew */
+  /** @param {boolean} anew Whether to search, or else to show a further page. */
   async load(anew) {
+    if (!this.isConnected) return;
     const turn = ++this.turn;
-    const query = toQuery(this.field.value);
-    const hits = anew ? this.hits.search(wordsOf(this.field.value), query) : undefined;
-    const own = may.contexts;
-    if (own) {
-      this.showOwn(own);
-      return;
-    }
-    let cursor = anew ? null : this.cursor;
-    /** @type {any[]} */
-    const found = [];
+    this.retry = false;
     try {
-      do { // pages may be short, even empty
-        if (cursor) query.set('cursor', cursor);
-        const page = await get('/v1/contexts?' + query);
-        if (turn !== this.turn) return;
-        found.push(...page.contexts);
-        cursor = page.next_cursor;
-      } while (cursor && found.length < loadedMax && found.filter(context => !chatOf(context)).length < pageLength);
+      await (anew ? this.find(turn) : this.extend(turn));
     } catch (error) {
-      if (turn === this.turn && !(error instanceof ApiError && error.status === 401)) put(this.status, el('span', { class: 'error' }, /** @type {Error} */ (error).message));
+      if (turn !== this.turn) return;
+      this.retry = !ApiError.isRejection(error);
+      this.clear();
+      put(this.status, el('span', { class: 'error' }, /** @type {Error} */ (error).message));
+    }
+  }
+
+  clear() {
+    this.query = undefined;
+    this.cursor = null;
+    this.contexts = [];
+    this.newer.hidden = true;
+    this.draw();
+  }
+
+  /** @param {number} turn */
+  async find(turn) {
+    const text = this.field.value;
+    history.replaceState(null, '', text ? '#/?q=' + encodeURIComponent(text) : '#/');
+    this.query = undefined;
+    const search = parseSearch(text, await findMetadata(text));
+    if (turn !== this.turn) return;
+    const hits = Promise.all([this.hits.search(search), may.inspect && this.deletedHits.search(search)]);
+    if (may.contexts) {
+      this.showOwn(may.contexts);
       return;
     }
-    this.cursor = cursor;
-    this.more.hidden = !cursor;
-    this.contexts = anew ? found : [...this.contexts, ...found];
-    const rows = [...groupSides(this.contexts)].map(([context, sides]) => this.row(context, sides));
-    const firstNew = rows.find(row => !row.isConnected);
-    put(this.items, rows);
-    const all = this.items.children.length;
-    if (!anew) firstNew?.querySelector('a')?.focus();
-    const matching = !all && await hits;
-    const empty = !all && !this.field.value && await describeEmpty();
+    const query = toQuery(search);
+    const { found, cursor, reach } = query ? await readContexts(query, null, pageLength) : { found: [], cursor: null, reach: '' };
     if (turn !== this.turn) return;
-    put(this.status, all ? `${some(all, 'conversation')}${cursor ? ', the most recently updated' : ''}` : matching ? ''
-      : empty || 'Nothing matches. The search looks at words in messages and titles, the start of ids, and metadata.');
+    this.query = query;
+    this.cursor = cursor;
+    this.reach = reach;
+    this.contexts = found;
+    this.newer.hidden = true;
+    this.draw();
+    if (found.length) return;
+    const hasHits = (await hits).some(Boolean);
+    const empty = !text.trim() && await describeEmpty();
+    if (turn !== this.turn) return;
+    put(this.status, empty || [
+      !hasHits && 'Nothing matches. The search looks at words in messages and titles, the start of ids, and metadata. ',
+      search.unknown.length > 0 && ['No conversation has the metadata ', foreign(search.unknown.join(' or ')), ', so it was searched for as text.'],
+    ].flat());
+  }
+
+  /** @param {number} turn */
+  async extend(turn) {
+    if (!this.query) return;
+    const { found, cursor, reach } = await readContexts(this.query, this.cursor, pageLength);
+    if (turn !== this.turn) return;
+    const before = this.rows.size;
+    this.cursor = cursor;
+    this.reach = reach;
+    this.contexts = [...this.contexts, ...found];
+    this.draw();
+    this.items.children[before]?.querySelector('a').focus();
+  }
+
+  /** Brings the rows up to date in their places. New ones wait for a click, since they would move the row that somebody aims at. */
+  async refresh() {
+    const { query, turn } = this;
+    if (!query) {
+      await readAccess(); // to learn whether the server is there
+      if (this.retry) await this.load(true);
+      return;
+    }
+    const { found, reach } = await readContexts(query, null, Math.max(pageLength, this.rows.size));
+    if (turn !== this.turn) return;
+    if (!this.contexts.length) {
+      if (found.length) await this.load(true);
+      return;
+    }
+    const now = new Map(found.map(context => [context.id, context]));
+    // An update moves a context to the front, so one that the read should have reached is gone.
+    this.contexts = this.contexts.filter(({ id, updated_at: at }) => now.has(id) || at <= reach).map(context => now.get(context.id) ?? context);
+    this.draw();
+    const shown = new Set(this.contexts.map(context => context.id));
+    this.newer.hidden = !found.some(({ id, updated_at: at }) => !shown.has(id) && at > this.reach);
+    if (!this.contexts.length) await this.load(true);
+  }
+
+  draw() {
+    const rows = new Map([...groupSides(this.contexts)].map(([context, sides]) => [context.id, this.row(context, sides)]));
+    this.rows = rows;
+    const nodes = [...rows.values()].map(row => row.node);
+    const same = nodes.length === this.items.children.length && nodes.every((node, i) => node === this.items.children[i]);
+    if (!same) keepFocus(this.items, () => put(this.items, nodes));
+    for (const time of this.items.querySelectorAll('time')) time.textContent = ago(time.dateTime);
+    this.more.hidden = !this.cursor;
+    const total = nodes.length ? `${some(nodes.length, 'conversation')}${this.cursor ? ', the most recently updated' : ''}` : '';
+    if (this.status.textContent !== total) put(this.status, total); // a screen reader reads it aloud
   }
 
   /**
-   * The row of a conversation. A further page may bring more of its side requests.
+   * The row of a conversation. It keeps its element until the conversation or its side requests change.
    * @param {any} context
    * @param {any[]} sides
-   * @returns {HTMLElement}
    */
   row(context, sides) {
-    const row = this.rows.get(context) ?? this.item(context);
-    this.rows.set(context, row);
-    row.querySelector('.sides')?.remove();
-    if (sides.length) row.append(foldSides(sides, id => this.firstWords(id)));
-    return row;
+    const shows = JSON.stringify([context, sides]);
+    const old = this.rows.get(context.id);
+    if (old?.shows === shows) return old;
+    const node = this.item(context, old?.node.querySelector('.what .preview')?.textContent ?? '');
+    if (sides.length) {
+      const folded = foldSides(sides, id => this.firstWords(id, ''));
+      folded.toggleAttribute('open', Boolean(old?.node.querySelector('.sides[open]')));
+      node.append(folded);
+    }
+    return { node, shows };
   }
 
-  /** @param {any} context */
-  item(context) {
+  /**
+   * @param {any} context
+   * @param {string} words Its first words, if they were shown before.
+   * @returns {HTMLElement}
+   */
+  item(context, words) {
     const chat = chatOf(context);
     const title = titleOf(context);
     const metadata = Object.entries(context.metadata).filter(([name, value]) => name !== 'title' && ['string', 'number', 'boolean'].includes(typeof value));
@@ -170,11 +258,11 @@ export class List extends HTMLElement {
         context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
         chat && el('a', { class: 'chip', href: '#/c/' + encodeURIComponent(chat) }, 'side request of ', foreign(chat)),
         metadata.slice(0, 4).map(([name, value]) => el('button', { class: 'tag', title: 'Search for this', onclick: () => this.filter(name, String(value)) }, foreign(`${name}=${String(value).slice(0, 40)}`))),
-        title === context.id && context.last_seq > 0 && this.firstWords(context.id)),
+        title === context.id && context.last_seq > 0 && this.firstWords(context.id, words)),
       this.length(context),
       el('span', { class: 'fill' }, el('meter', { min: 0, max: 1, high: context.trigger_ratio, optimum: 0, value: full, 'aria-label': `Window ${Math.round(full * 100)}% full` }),
         el('span', { class: 'dim' }, `${compact(context.used_tokens)} of ${compact(context.token_budget)} tokens`)),
-      el('time', { class: 'dim', datetime: context.updated_at, title: context.updated_at }, ago(context.updated_at)),
+      el('time', { class: 'dim', datetime: context.updated_at, title: clock(context.updated_at) }, ago(context.updated_at)),
       el('div', { class: 'tools' }, actions(() => context, () => this.load(true))));
   }
 
@@ -197,9 +285,10 @@ export class List extends HTMLElement {
   /**
    * The start of a conversation without a title. The element is filled later.
    * @param {string} id
+   * @param {string} meanwhile
    */
-  firstWords(id) {
-    const node = el('span', { class: 'preview dim' });
+  firstWords(id, meanwhile) {
+    const node = el('span', { class: 'preview dim' }, meanwhile && foreign(meanwhile));
     this.previews = this.previews.then(async () => {
       if (!node.isConnected) return undefined;
       const { messages } = await getMessages(contextPath(id) + '/messages?view=live&limit=3');
@@ -213,7 +302,7 @@ export class List extends HTMLElement {
    * @param {string} value
    */
   filter(name, value) {
-    this.field.value = `${name}=${/\s/.test(value) ? JSON.stringify(value) : value}`;
+    this.field.value = pairOf(name, value);
     this.type();
     this.field.focus();
   }

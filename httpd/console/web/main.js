@@ -4,6 +4,7 @@ import { may, readAccess } from './access.js';
 import { ApiError, key } from './api.js';
 import { Cluster } from './cluster.js';
 import { Conversation } from './conversation.js';
+import { dropDialogs } from './details.js';
 import { el, put } from './dom.js';
 import { List } from './list.js';
 import { Transcript } from './transcript.js';
@@ -16,6 +17,7 @@ let checkedKey;
 
 /** Shows the view of the address: #/, #/c/ID?seq=N&reply=N&q=WORDS, #/c/ID?view=window or #/cluster. */
 async function route() {
+  dropDialogs();
   signOut.hidden = !key.get();
   if (checkedKey !== key.get() && !await checkKey()) return;
   const [path, query] = location.hash.slice(1).split('?');
@@ -61,6 +63,7 @@ function decode(text) {
 function ask() {
   checkedKey = undefined;
   if (view.querySelector('form.key')) return;
+  dropDialogs();
   const field = el('input', { type: 'password', name: 'key', autocomplete: 'current-password', required: true, 'aria-describedby': 'key-help' });
   const problem = el('p', { class: 'error', role: 'alert' }, key.get() && 'The server does not accept this key or token. It is wrong, has expired or was revoked.');
   document.title = 'Authentication required · Fastpaca';
@@ -92,6 +95,7 @@ window.addEventListener('hashchange', () => {
   view.focus();
 });
 window.addEventListener('key-wanted', ask);
+window.addEventListener('view-outdated', route);
 signOut.addEventListener('click', () => {
   key.set('');
   route();

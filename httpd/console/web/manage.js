@@ -30,10 +30,12 @@ const hidden = context => el('span', { class: 'heard' }, ' ', titleOf(context())
  * @param {() => any} context
  * @param {() => void} done
  */
-export const actions = (context, done) => (may.write ? [
-  el('button', { onclick: () => rename(context(), done) }, 'Rename', hidden(context)),
-  el('button', { onclick: () => remove(context(), done) }, 'Delete…', hidden(context)),
-] : []);
+export function actions(context, done) {
+  if (!may.write) return [];
+  const button = (/** @type {string} */ name, /** @type {typeof rename} */ act) => el('button', { onclick: () => act(context(), done) }, name, hidden(context));
+  if (context().status === 'active') return [button('Rename', rename), button('Delete…', remove)];
+  return may.purge ? [button('Restore', restore), button('Purge…', remove)] : [button('Restore', restore)];
+}
 
 /**
  * The buttons and the menu of a conversation that is open. A phone has only the menu.
@@ -128,6 +130,20 @@ function rename(context, done) {
  * @param {any} context
  * @param {() => void} done
  */
+async function restore(context, done) {
+  try {
+    await call('POST', contextPath(context.id) + '/restore');
+    notice('Restored.');
+    done();
+  } catch (error) {
+    notice(/** @type {Error} */ (error).message);
+  }
+}
+
+/**
+ * @param {any} context
+ * @param {() => void} done
+ */
 function remove(context, done) {
   const path = contextPath(context.id);
   const deleted = context.status !== 'active';
@@ -141,16 +157,19 @@ function remove(context, done) {
     previewed = true;
     enable();
   };
+  const leave = () => {
+    if (location.hash.startsWith('#/c/')) location.hash = '#/';
+    else done();
+  };
   const again = el('input', { autocomplete: 'off', spellcheck: 'false', oninput: enable });
-  const purge = el('button', { class: 'danger', disabled: true, onclick: () => attempt(dialog, () => call('POST', path + '/purge'), 'Purged.', () => (location.hash = '#/')) }, 'Purge permanently');
+  const purge = el('button', { class: 'danger', disabled: true, onclick: () => attempt(dialog, () => call('POST', path + '/purge'), 'Purged.', leave) }, 'Purge permanently');
   /** @type {HTMLDialogElement} */
-  const dialog = openDialog('Delete', el('p', {}, foreign(titleOf(context), 'strong')),
+  const dialog = openDialog(deleted ? 'Purge' : 'Delete', el('p', {}, foreign(titleOf(context), 'strong')),
     deleted
-      ? [el('p', {}, 'It is deleted: it rejects new messages, and stays readable.'),
-        el('button', { class: 'main', onclick: () => attempt(dialog, () => call('POST', path + '/restore'), 'Restored.', done) }, 'Restore')]
+      ? el('p', {}, 'It is deleted: it rejects new messages, and stays readable.')
       : [el('p', {}, 'It will reject new messages. It stays readable, and you can restore it.'),
         el('button', { class: 'danger', onclick: () => attempt(dialog, () => call('DELETE', path), 'Deleted.', done) }, 'Delete')],
-    may.purge && el('details', { ontoggle: preview }, el('summary', {}, 'Erase it permanently'),
+    may.purge && el('details', { open: deleted, ontoggle: preview }, el('summary', {}, 'Erase it permanently'),
       el('p', {}, 'Purging removes all messages from every node. This cannot be undone.'), relatives,
       el('label', {}, 'Type its id to confirm: ', foreign(context.id, 'id'), again), purge),
     el('p', { class: 'error', role: 'alert' }));

@@ -48,8 +48,9 @@ function build(node) {
  * Replaces the plain text in elements of the class "plain" below root by its rendering. If that
  * fails, the text stays.
  * @param {Element} root
+ * @param {(change: () => void) => void} apply Runs each change of the page.
  */
-export async function renderMarkdown(root) {
+export async function renderMarkdown(root, apply) {
   /** @type {Element[][]} */
   const batches = [];
   let size = requestMax;
@@ -65,10 +66,10 @@ export async function renderMarkdown(root) {
   }
   await Promise.allSettled(batches.map(async nodes => {
     const { trees } = await call('POST', '/v1/console/markdown', { texts: nodes.map(node => node.textContent) });
-    nodes.forEach((node, i) => {
+    apply(() => nodes.forEach((node, i) => {
       if (!trees[i]) return;
       put(node, trees[i].map(build));
       node.classList.remove('plain');
-    });
+    }));
   }));
 }

@@ -2,16 +2,18 @@
 // its fate in the current window or, while a reply is selected, in the request for that reply.
 
 import { may } from './access.js';
-import { ApiError, contextPath, get } from './api.js';
+import { get } from './api.js';
 import { Bill } from './bill.js';
 import { bubble } from './bubble.js';
+import { Chat } from './chat.js';
 import { showMessage } from './details.js';
-import { count, el, foreign, json, notice, put } from './dom.js';
-import { Follower } from './follow.js';
+import { count, el, foreign, json, keepFocus, notice, put } from './dom.js';
+import { markWords, unmarkWords } from './highlight.js';
 import { Hits } from './hits.js';
 import { jump } from './jump.js';
-import { changeBudget, controls, titleOf, views } from './manage.js';
+import { changeBudget } from './manage.js';
 import { renderMarkdown } from './markdown.js';
+import { parseSearch } from './query.js';
 import { Turn, fates } from './record.js';
 import { getMessages } from './text.js';
 import { Usage } from './usage.js';
@@ -23,7 +25,7 @@ import { getWindow, Window } from './window.js';
 const pageLength = 50;
 const shownMax = 500; // messages; past it those at the other end leave the page
 const typingPause = 200; // before a search begins, in milliseconds
-const refreshPause = 250; // between two reads while messages arrive, in milliseconds
+const endSlack = 4; // pixels from the end; a reader who scrolls further up is left there
 
 /**
  * Shows the fate of a message in its element.
@@ -39,7 +41,7 @@ function label(node, fate, always, explain) {
   put(/** @type {Element} */ (node.querySelector('.why')), shown && el(explain ? 'button' : 'span', { class: 'chip ' + fate.tone, title: fate.why, onclick: explain }, fate.label));
 }
 
-export class Transcript extends HTMLElement {
+export class Transcript extends Chat {
   /**
    * @param {string} id
    * @param {number | undefined} seq The message to open at; undefined: the newest.
@@ -47,36 +49,30 @@ export class Transcript extends HTMLElement {
    * @param {string} words The search to open with, or ''.
    */
   constructor(id, seq, reply, words) {
-    super();
-    this.path = contextPath(id);
-    this.id_ = id;
+    super(id, 'Transcript');
     this.target = seq ?? reply;
     this.firstReply = reply;
-    this.firstWords = words;
+    this.words = words;
     /** @type {Turn | undefined} */
     this.selected = undefined;
-    /** @type {any} */
-    this.context = undefined;
     /** @type {any} The response with the messages that are shown. */
     this.page = undefined;
     /** @type {Map<number, HTMLElement>} */
     this.nodes = new Map();
     /** @type {Map<string, HTMLElement>} */
     this.drafts = new Map();
-    this.turn = 0;
-    /** @type {ReturnType<typeof setTimeout> | undefined} */
-    this.timer = undefined;
-    this.heading = el('h1');
-    this.chips = el('span', { class: 'chips' });
+    /** @type {Promise<unknown>} The last change of the page of messages. */
+    this.paging = Promise.resolve();
     this.sentence = el('span', { class: 'wide' });
     this.settings = el('dl');
     this.messages = el('div', { class: 'messages' });
     this.writing = el('div', { class: 'messages' });
-    this.earlier = el('button', { class: 'more', onclick: () => this.extend(true) }, 'Show earlier messages');
-    this.later = el('button', { class: 'more', onclick: () => this.extend(false) }, 'Show later messages');
+    const extend = (/** @type {boolean} */ earlier) => this.inTurn(() => this.extend(earlier)).catch(error => notice(error.message));
+    this.earlier = el('button', { class: 'more', onclick: () => extend(true) }, 'Show earlier messages');
+    this.later = el('button', { class: 'more', onclick: () => extend(false) }, 'Show later messages');
     this.scroller = el('section', { class: 'scroller', tabindex: 0, 'aria-label': 'Messages', onkeydown: (/** @type {KeyboardEvent} */ event) => this.press(event) },
       this.earlier, this.messages, this.later, this.writing);
-    this.hits = new Hits(seq => this.go(seq));
+    this.hits = new Hits({ context: id }, seq => this.go(seq));
     this.bill = new Bill();
     this.usage = new Usage(turn => this.select(turn, true));
     this.panel = el('section', { class: 'panel why-panel', hidden: true, 'aria-label': 'What the model saw', 'aria-live': 'polite' });
@@ -84,36 +80,32 @@ export class Transcript extends HTMLElement {
     this.summaryNodes = [];
   }
 
-  async connectedCallback() {
-    put(this, el('p', { class: 'dim', role: 'status' }, 'Loading…'));
-    try {
-      this.context = await get(this.path + '?edits=true');
-      await this.readAround(this.target);
-      if (this.firstReply) this.selected = Turn.of((await get(`${this.path}/messages?from_seq=${this.firstReply}&limit=1`)).messages[0]);
-    } catch (error) {
-      const missing = error instanceof ApiError && error.status === 404;
-      put(this, el('div', { class: 'empty' }, el('h1', {}, missing ? 'No such conversation' : 'This conversation cannot be shown'),
-        el('p', {}, missing ? ['No conversation has the id ', foreign(this.id_), '.'] : /** @type {Error} */ (error).message),
-        el('p', {}, el('a', { href: '#/' }, 'All conversations'))));
-      return;
-    }
-    if (!this.isConnected) return;
-    put(this, el('header', { class: 'title' }, el('div', {}, this.heading, this.chips),
-      el('div', { class: 'tools' }, views(this.id_, 'Transcript'), controls(() => this.context, () => this.refresh()))),
-    el('div', { class: 'spread above' }, el('details', { class: 'settings' }, el('summary', {}, this.sentence, 'settings'), this.settings),
-      this.searchBox(), jump(seq => this.go(seq))),
-    this.hits, this.bill, this.usage, this.scroller, this.panel);
-    await this.show();
-    this.reveal();
-    if (!document.querySelector('dialog')) this.scroller.focus({ preventScroll: true }); // for PageUp and Home
-    if (!this.isConnected || this.context.status !== 'active') return;
-    this.follower = new Follower(this.id_, this.page.version, event => this.event(event), () => undefined);
-    this.follower.start();
+  async open() {
+    this.context = await get(this.path + '?edits=true');
+    await this.readAround(this.target);
+    if (this.firstReply) this.selected = Turn.of((await get(`${this.path}/messages?from_seq=${this.firstReply}&limit=1`)).messages[0]);
+    put(this, this.header,
+      el('div', { class: 'spread above' }, el('details', { class: 'settings' }, el('summary', {}, this.sentence, 'settings'), this.settings),
+        this.searchBox(), jump(seq => this.go(seq))),
+      this.hits, this.bill, this.usage, this.scroller, this.panel);
+    // With a target, the words are those of a hit that was opened.
+    if (!this.target) this.hits.search(parseSearch(this.words));
+    await this.inTurn(async () => {
+      await this.show();
+      const place = this.reveal();
+      // Somebody may be typing already. In the scroller, PageUp and Home work at once.
+      if (!this.contains(document.activeElement)) (this.target ? place : this.scroller).focus({ preventScroll: true });
+    });
   }
 
-  disconnectedCallback() {
-    this.follower?.close();
-    clearTimeout(this.timer);
+  /**
+   * Changes the page of messages after the changes before it, so that an arriving message cannot undo a jump.
+   * @param {() => Promise<void>} change
+   */
+  inTurn(change) {
+    const done = this.paging.then(change);
+    this.paging = done.catch(() => undefined); // the caller gets the error
+    return done;
   }
 
   searchBox() {
@@ -122,10 +114,14 @@ export class Transcript extends HTMLElement {
     const search = (/** @type {Event} */ event) => {
       event.preventDefault();
       clearTimeout(typing);
-      typing = setTimeout(() => this.hits.search(field.value, new URLSearchParams({ context: this.id_ })), typingPause);
+      typing = setTimeout(() => {
+        this.words = field.value;
+        this.target = undefined;
+        this.remember();
+        this.hits.search(parseSearch(this.words));
+      }, typingPause);
     };
-    const field = el('input', { type: 'search', value: this.firstWords, placeholder: 'Search', 'aria-label': 'Search this conversation', oninput: search });
-    this.hits.search(this.firstWords, new URLSearchParams({ context: this.id_ }));
+    const field = el('input', { type: 'search', value: this.words, placeholder: 'Search', 'aria-label': 'Search this conversation', oninput: search });
     return el('form', { role: 'search', class: 'jump', onsubmit: search }, field);
   }
 
@@ -146,33 +142,68 @@ export class Transcript extends HTMLElement {
     return this.read(`from_seq=${this.placeOf(earlier.messages[0]?.seq ?? seq)}`, pageLength);
   }
 
-  /** Scrolls to the target, and returns its element. If it was removed, the next message stands in for it. */
+  /**
+   * Scrolls to the target, or to the words of the search in it, and returns the element there. If the
+   * target was removed, the next message stands in for it.
+   * @returns {HTMLElement}
+   */
   reveal() {
     const { target } = this;
+    unmarkWords(this.messages);
     const next = target && [...this.nodes].find(([seq]) => this.placeOf(seq) >= this.placeOf(target));
     if (!next) {
       this.scroller.scrollTop = this.scroller.scrollHeight;
-      return [...this.nodes.values()].at(-1);
+      return [...this.nodes.values()].at(-1) ?? this.scroller;
     }
     const [seq, node] = next;
     if (seq !== target && target > 1) notice(`Message ${count(target)} is not in the transcript. This is the one in its place, or the next.`);
     for (const step of seq === target ? node.querySelectorAll('details') : []) step.open = true;
-    node.scrollIntoView({ block: node.offsetHeight > this.scroller.clientHeight ? 'start' : 'center' });
-    return node;
+    const word = seq === target ? this.findWords(node) : undefined;
+    const fits = node.offsetHeight <= this.scroller.clientHeight;
+    const place = word && !fits ? word : node;
+    place.tabIndex = -1;
+    place.scrollIntoView({ block: word || fits ? 'center' : 'start' });
+    // A table or a line of code may hide the word at its side.
+    word?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+    return place;
+  }
+
+  /**
+   * Marks the words of the search in the whole text of a message, and returns the best mark.
+   * @param {HTMLElement} node
+   */
+  findWords(node) {
+    const { q } = parseSearch(this.words);
+    if (!q) return undefined;
+    for (const button of node.querySelectorAll('button')) if (button.matches('.unfold')) button.click();
+    return markWords(node, q);
   }
 
   /** @param {number} seq Beyond the last one, it stands for the end. */
   async go(seq) {
-    this.target = seq > this.context.last_seq ? undefined : seq;
-    this.remember();
-    try {
+    await this.inTurn(async () => {
+      this.target = seq > this.context.last_seq ? undefined : seq;
+      this.remember();
       if (!this.nodes.has(seq)) await this.readAround(this.target);
       await this.show();
-      const node = this.reveal() ?? this.scroller;
-      node.focus({ preventScroll: true }); // Tab goes on from there
-    } catch (error) {
-      notice(/** @type {Error} */ (error).message);
-    }
+      this.reveal().focus({ preventScroll: true }); // Tab goes on from there
+    }).catch(error => notice(error.message));
+  }
+
+  /** Whether the reader is at the end of the conversation. */
+  get atEnd() {
+    const { scrollHeight, scrollTop, clientHeight } = this.scroller;
+    return this.later.hidden && scrollHeight - scrollTop - clientHeight < endSlack;
+  }
+
+  /**
+   * Runs a change of the page. A reader at the end stays at the end.
+   * @param {() => void} change
+   */
+  keepEnd(change) {
+    const { atEnd } = this;
+    change();
+    if (atEnd) this.scroller.scrollTop = this.scroller.scrollHeight;
   }
 
   /** @param {KeyboardEvent} event */
@@ -183,9 +214,10 @@ export class Transcript extends HTMLElement {
     this.go(event.key === 'Home' ? 1 : Infinity);
   }
 
-  /** Puts the place and the selected reply into the address, so that it can be shared. */
+  /** Puts the place, the selected reply and the search into the address, for links and for Back. */
   remember() {
     const query = new URLSearchParams({ ...(this.target && { seq: String(this.target) }), ...(this.selected && { reply: String(this.selected.seq) }) });
+    if (this.words) query.set('q', this.words);
     if (this.isConnected) history.replaceState(null, '', `#/c/${encodeURIComponent(this.id_)}${query.size ? '?' + query : ''}`);
   }
 
@@ -242,7 +274,7 @@ export class Transcript extends HTMLElement {
       node.classList.toggle('found', message.seq === this.target);
       node.querySelector(':scope > .fate')?.remove();
       if (selected && message.seq === this.target && fate?.why) {
-        node.children[0].after(because(fate, mayChange ? () => changeBudget(this.context, () => this.refresh()) : undefined, showSummary));
+        node.children[0].after(because(fate, mayChange ? () => changeBudget(this.context, () => this.update()) : undefined, showSummary));
       }
       put(/** @type {Element} */ (node.querySelector('.ask')), turn && el('button', {
         class: 'chip', 'aria-pressed': String(isSelected), 'aria-label': `What it saw for reply ${turn.seq}`, onclick: () => this.select(isSelected ? undefined : turn),
@@ -268,10 +300,8 @@ export class Transcript extends HTMLElement {
    * @param {number} limit
    */
   async read(range, limit) {
-    const turn = ++this.turn;
     const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), may.inspect && getWindow(this.path),
       getMessages(`${this.path}/messages?view=live&steps=true&limit=${limit}&${range}`)]);
-    if (turn !== this.turn) return;
     this.context = context;
     this.page = page;
     this.window = answer ? new Window(answer, context) : undefined;
@@ -279,13 +309,17 @@ export class Transcript extends HTMLElement {
     this.summary = answer ? answer.messages.filter((/** @type {any} */ message) => !message.seq) : [];
   }
 
-  /** Shows what read has found. Messages that were shown before keep their elements. */
+  /** Shows what read has found. */
   async show() {
+    // An element loses the focus when it is put back into the page.
+    this.keepEnd(() => keepFocus(this.scroller, () => keepFocus(this.panel, () => this.draw())));
+    await renderMarkdown(this.messages, change => this.keepEnd(change));
+  }
+
+  /** Messages that were shown before keep their elements. */
+  draw() {
     const { context, page, window } = this;
-    put(this.heading, foreign(titleOf(context)));
-    document.title = `${titleOf(context)} · Fastpaca`;
-    put(this.chips, titleOf(context) !== context.id && el('code', {}, foreign(context.id)),
-      context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
+    this.showHeader(
       window?.wantsSummary && el('span', { class: 'chip budget' }, 'needs a summary'),
       window?.slides && el('span', { class: 'chip budget', title: 'Requests miss the prompt cache. Choose the policy budget.' }, 'its window slides'));
     put(this.sentence, `${count(window?.used ?? context.used_tokens)} of ${count(context.token_budget)} tokens · `);
@@ -304,22 +338,22 @@ export class Transcript extends HTMLElement {
       const { seq } = message;
       // A record of LangGraph is live until the saver's next write, or for good in its first format.
       if (message.role === 'langgraph') continue;
-      const node = before.get(seq) ?? bubble(message, () => this.openMessage(seq, this.fateOf(message)));
+      // After a purge or the restore of a backup, a seq stands for another text.
+      const stamp = `${message.inserted_at} ${Boolean(message.erased)}`;
+      const old = before.get(seq);
+      const node = old?.dataset.stamp === stamp ? old : bubble(message, () => this.openMessage(seq, this.fateOf(message)));
+      node.dataset.stamp = stamp;
       if (this.placeOf(seq) > covered) list.push(...summary.splice(0));
       node.tabIndex = -1;
       list.push(node);
       this.nodes.set(seq, node);
     }
     if (!page.next_seq) list.push(...summary);
-    const focused = /** @type {HTMLElement | null} */ (this.messages.querySelector(':focus'));
     put(this.messages, list.length ? list : el('p', { class: 'empty dim' }, 'No messages.'));
     this.earlier.hidden = !page.prev_seq;
     this.later.hidden = !page.next_seq;
     this.writing.hidden = Boolean(page.next_seq);
     this.mark();
-    // An element loses the focus when it is put back into the page.
-    if (focused) (focused.isConnected ? focused : this.scroller).focus({ preventScroll: true });
-    await renderMarkdown(this.messages);
   }
 
   /**
@@ -332,53 +366,42 @@ export class Transcript extends HTMLElement {
     const top = anchor.getBoundingClientRect().top;
     const kept = messages.slice(earlier ? 0 : pageLength - shownMax, earlier ? shownMax - pageLength : undefined);
     const end = kept.length < messages.length ? this.placeOf(kept.at(-1).seq) + 1 : next ?? this.context.last_seq + 1;
-    try {
-      await this.read(earlier ? `before_seq=${end}` : `from_seq=${this.placeOf(kept[0].seq)}`, kept.length + pageLength);
-      // Large messages that are shown already may fill a page.
-      if (earlier && previous && this.page.prev_seq === previous) await this.read(`before_seq=${previous}`, pageLength);
-      if (!earlier && next && this.page.next_seq === next) await this.read(`from_seq=${next}`, pageLength);
-      await this.show();
-      this.scroller.scrollTop += anchor.getBoundingClientRect().top - top;
-    } catch (error) {
-      notice(/** @type {Error} */ (error).message);
-    }
+    await this.read(earlier ? `before_seq=${end}` : `from_seq=${this.placeOf(kept[0].seq)}`, kept.length + pageLength);
+    // Large messages that are shown already may fill a page.
+    if (earlier && previous && this.page.prev_seq === previous) await this.read(`before_seq=${previous}`, pageLength);
+    if (!earlier && next && this.page.next_seq === next) await this.read(`from_seq=${next}`, pageLength);
+    await this.show();
+    this.scroller.scrollTop += anchor.getBoundingClientRect().top - top;
   }
 
   /** Reads the shown messages again and, if they include the newest, what has come since. */
-  async refresh() {
-    const { scroller, page } = this;
-    const atEnd = !page.next_seq && scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight < 80;
-    const { length } = page.messages;
-    const limit = page.next_seq ? length : Math.min(length + pageLength, shownMax);
-    const from = atEnd || !length ? -Math.min(Math.max(length + 1, pageLength), limit) : this.placeOf(page.messages[0].seq);
-    try {
+  refresh() {
+    return this.inTurn(async () => {
+      const { page } = this;
+      const { length } = page.messages;
+      const limit = page.next_seq ? length : Math.min(length + pageLength, shownMax);
+      const from = this.atEnd || !length ? -Math.min(Math.max(length + 1, pageLength), limit) : this.placeOf(page.messages[0].seq);
       await this.read(`from_seq=${from}`, limit);
       await this.show();
-      if (atEnd) scroller.scrollTop = scroller.scrollHeight;
-    } catch (error) {
-      if (error instanceof ApiError && error.status === 404) put(this.messages); // purged
-      notice(/** @type {Error} */ (error).message);
-    }
+    });
   }
 
   /** @param {any} event An event of docs/api.md#events. */
   event(event) {
-    if (event.type === 'open') {
-      this.drafts.clear(); // those that are open come again
-    } else if (event.type === 'draft' && !event.ended) {
-      const node = this.drafts.get(event.key) ?? el('div', { class: 'verbatim', dir: 'auto' });
-      if (!event.offset) put(node);
-      node.append(event.text ?? (event.chunks ?? []).map((/** @type {any} */ chunk) => chunk.delta ?? '').join(''));
-      this.drafts.set(event.key, node);
-    } else {
-      this.drafts.delete(event.draft ?? event.key);
-      if (event.type === 'reset') this.nodes.clear();
-      this.timer ??= setTimeout(() => {
-        this.timer = undefined;
-        this.refresh();
-      }, refreshPause);
-    }
-    put(this.writing, [...this.drafts.values()].map(node => el('article', { class: 'message' }, el('header', { class: 'meta' }, el('b', {}, 'Being written')), node)));
+    if (event.erased) put(this.hits); // they may quote the purged message
+    this.keepEnd(() => {
+      if (event.type === 'closed') {
+        this.drafts.clear(); // those that are open come again
+      } else if (event.type === 'draft' && !event.ended) {
+        const node = this.drafts.get(event.key) ?? el('div', { class: 'verbatim', dir: 'auto' });
+        if (!event.offset) put(node);
+        node.append(event.text ?? (event.chunks ?? []).map((/** @type {any} */ chunk) => chunk.delta ?? '').join(''));
+        this.drafts.set(event.key, node);
+      } else {
+        this.drafts.delete(event.draft ?? event.key);
+      }
+      put(this.writing, [...this.drafts.values()].map(node => el('article', { class: 'message' }, el('header', { class: 'meta' }, el('b', {}, 'Being written')), node)));
+    });
   }
 }
 customElements.define('fp-transcript', Transcript);
