@@ -216,10 +216,10 @@ test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their lint
 test-earlier: build $(REPORTER) ## the adapters and the gateway with earlier versions of the frameworks and SDKs
 	FASTPACA_TEST_EARLIER=1 $(SUITE) ./e2e/conformance ./e2e/gateway ./e2e/agents ./e2e/gosdk
 
-test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of test-sdk
-	$(SUITE) ./e2e/gateway -run '^TestModel$$'
+test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of integration
+	$(SUITE) ./e2e/gateway $(if $(FASTPACA_TEST_MODEL_URL),,./e2e/browser) -run '^TestModel(Bill)?$$'
 
-test-browser: build $(REPORTER) ## the console and the examples in Chromium
+test-browser: build $(REPORTER) ## the console and the examples in Chromium, and the main views in Firefox
 	$(SUITE) ./e2e/browser
 
 test-packages: build $(REPORTER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root

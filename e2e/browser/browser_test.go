@@ -44,8 +44,15 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// runPage runs one file with Chromium. dir is what script.Install has returned.
-func runPage(t *testing.T, dir, file string, server *script.Server, home string) {
+// TestModelBill compares the console's bill with the usage that a real llama-server has reported.
+func TestModelBill(t *testing.T) {
+	suite.Need(t, suite.Browser)
+	server := script.NewServer(t)
+	runPage(t, script.Install(t), "bill.js", server, server.URL, "LLAMA_URL="+script.StartLlama(t, "tiny"))
+}
+
+// runPage runs one file in a browser. dir is what script.Install has returned.
+func runPage(t *testing.T, dir, file string, server *script.Server, home string, env ...string) {
 	chromium, err := testserver.Program("chromium", "chromium", "chromium-browser", "google-chrome")
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -54,6 +61,13 @@ func runPage(t *testing.T, dir, file string, server *script.Server, home string)
 	cmd.Dir = dir
 	cmd.Env = append(append(os.Environ(), server.Env()...),
 		"CHROMIUM="+chromium, "HOME_ORIGIN="+home, "OTHER_ORIGIN="+serveOther(t))
+	cmd.Env = append(cmd.Env, env...)
+	firefox := ""
+	if strings.HasSuffix(file, "firefox.js") {
+		firefox, err = testserver.Program("firefox-esr", "firefox-esr", "firefox")
+		require.NoError(t, err)
+	}
+	cmd.Env = append(cmd.Env, "FIREFOX="+firefox)
 	if file == "tests/chat.js" {
 		cmd.Env = append(cmd.Env, "PYTHON="+script.Python(t))
 	}

@@ -15,7 +15,8 @@
 // proxy in production does, so that page and API have one origin. other is a foreign site, which
 // has to call the server at server.url. A page opened by page.context().newPage() is a second tab.
 //
-// Where a file's name ends with cluster.js, the server is a cluster of three nodes.
+// Where a file's name ends with cluster.js, the server is a cluster of three nodes. Where it ends
+// with firefox.js, the browser is Firefox.
 //
 // Run one test with go test ./e2e/browser -run Pages/NAME. To see the browser, set HEADED=1.
 package browser

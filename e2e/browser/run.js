@@ -1,8 +1,8 @@
-// Runs one file of tests in Chromium: node run.js tests/NAME.js
-import { chromium } from 'playwright-core';
+// Runs one file of tests in Chromium, or in Firefox if FIREFOX names it: node run.js tests/NAME.js
+import { chromium, firefox } from 'playwright-core';
 import { server } from './server.js';
 
-const browser = await chromium.launch({
+const launchChromium = () => chromium.launch({
   executablePath: process.env.CHROMIUM,
   headless: !process.env.HEADED,
   chromiumSandbox: process.getuid?.() !== 0, // it does not start as root with its sandbox
@@ -11,6 +11,17 @@ const browser = await chromium.launch({
     '--host-resolver-rules=MAP page.test 127.0.0.1', // a foreign name after DNS rebinding
   ],
 });
+
+// The channel drives an unpatched Firefox through WebDriver BiDi.
+const launchFirefox = () => firefox.launch({
+  channel: 'moz-firefox',
+  executablePath: process.env.FIREFOX,
+  headless: !process.env.HEADED,
+  // The tests use addresses, so without names Firefox reaches none of its services.
+  firefoxUserPrefs: { 'network.dns.disabled': true, 'network.trr.mode': 5, 'network.captive-portal-service.enabled': false, 'dom.push.connection.enabled': false },
+});
+
+const browser = await (process.env.FIREFOX ? launchFirefox() : launchChromium());
 
 /** Opens a page in a browser profile of its own. What it logs is shown if the test fails. */
 async function open(url) {
