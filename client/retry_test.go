@@ -34,6 +34,28 @@ func TestOverloadBacksOffOnEveryNode(t *testing.T) {
 	})
 }
 
+func TestDeadlineKeepsTheLastResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Client{Addr: "http://a.invalid"}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		hasResponded := false
+		err := c.retry(ctx, readWork, attempts{}, func(node string, _ silenceLimit) error {
+			if !hasResponded {
+				hasResponded = true
+				return &Error{Status: 503, Code: ErrUnavailable, Message: "the shard has no leader"}
+			}
+			<-ctx.Done()
+			return lost(ctx, node, ctx.Err())
+		})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		var response *Error
+		require.ErrorAs(t, err, &response)
+		require.Equal(t, ErrUnavailable, response.Code)
+		require.True(t, response.Repeated, "the attempt that was cut off may have been carried out")
+	})
+}
+
 // The store serves 40 requests a second, and gets twice as many calls.
 func TestOverloadHoldsOtherCallsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
