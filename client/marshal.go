@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 	"strings"
@@ -42,7 +43,7 @@ func mayHoldReply(v reflect.Value, depth int) bool {
 	}
 	switch v.Kind() {
 	case reflect.Struct:
-		if isReply(v.Type()) {
+		if isReply(v.Type()) || isReader(v.Type()) {
 			return true
 		}
 		for i := range v.NumField() {
@@ -69,6 +70,11 @@ func mayHoldReply(v reflect.Value, depth int) bool {
 	return false
 }
 
+// isReader reports whether t is an open file or another stream, which encoding/json writes as {}.
+func isReader(t reflect.Type) bool {
+	return reflect.PointerTo(t).Implements(reflect.TypeFor[io.Reader]())
+}
+
 // replaceReplies corrects the replies in text, which encoding/json has written for v. Starting from
 // that text leaves all rules about tags and cycles to encoding/json.
 func replaceReplies(v reflect.Value, text []byte) ([]byte, error) {
@@ -76,6 +82,9 @@ func replaceReplies(v reflect.Value, text []byte) ([]byte, error) {
 	isNested := text[0] == '{' || text[0] == '['
 	if !isNested || !v.IsValid() || !v.CanInterface() || marshalsItself(v) {
 		return text, nil
+	}
+	if string(text) == "{}" && isReader(v.Type()) {
+		return nil, fmt.Errorf("fastpaca: a %s cannot be sent; pass its content as []byte", v.Type())
 	}
 	if isReply(v.Type()) {
 		return encodeReply(v, nil)

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bytes"
 	"encoding/json"
+	"os"
 	"testing"
 	"time"
 
@@ -51,4 +53,15 @@ func TestCyclicValueFails(t *testing.T) {
 	cycle["content"] = cycle
 	_, err := encode(cycle)
 	require.ErrorContains(t, err, "cannot be sent")
+}
+
+func TestFilesAreSentAsBytesOrRejected(t *testing.T) {
+	message := func(data any) any { return map[string]any{"content": []any{map[string]any{"data": data}}} }
+	text, err := marshal(message([]byte("file")))
+	require.NoError(t, err)
+	require.JSONEq(t, `{"content":[{"data":"ZmlsZQ=="}]}`, string(text))
+	for _, reader := range []any{bytes.NewReader([]byte("file")), bytes.NewBufferString("file"), os.Stdin} {
+		_, err := marshal(message(reader))
+		require.ErrorContains(t, err, "pass its content as []byte", "%T", reader)
+	}
 }

@@ -1,5 +1,6 @@
 // Calls of the client against the real server.
 import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { createClient } from '@fastpaca/fastpaca';
 
@@ -188,4 +189,39 @@ test('a server that ignores a parameter of a method is too old', async () => {
   // A current server ignores this for a token with the scope view.
   await ignoring('format').conversation('c').page({ view: 'live', format: 'openai' });
   assert.match(warnings.join(), /ignored "format"/);
+});
+
+test('every write sends bytes as base64', async () => {
+  const bytes = Buffer.from(Array.from({ length: 70_000 }, (_, n) => n % 256));
+  const padded = new Uint8Array(bytes.length + 12);
+  padded.set(bytes, 5);
+  const forms = [bytes, new Uint8Array(bytes).buffer, padded.subarray(5, 5 + bytes.length), new DataView(padded.buffer, 5, bytes.length)];
+  const others = { at: new Date(0), link: new URL('https://example.com/a'), literal: { type: 'Buffer', data: [1] } };
+  const message = { id: 'm', role: 'user', content: forms.map(data => ({ type: 'file', mediaType: 'application/zip', data })), metadata: others };
+  for (const write of [
+    chat => chat.append(message),
+    chat => chat.turn(message),
+    chat => chat.putMessage('m', message),
+    chat => chat.upsert([message]),
+    chat => chat.rewrite(1, [message]),
+    chat => chat.draft().end(message),
+  ]) {
+    const chat = await client.getOrCreate(crypto.randomUUID());
+    await chat.append({ role: 'user', content: 'Look.' });
+    await write(chat);
+    const { content, metadata } = await chat.message('m');
+    assert.deepEqual(content.map(({ data }) => data === bytes.toString('base64')), [true, true, true, true], String(write));
+    assert.deepEqual(metadata, JSON.parse(JSON.stringify(others)));
+  }
+});
+
+test('a write rejects what it cannot send', async () => {
+  const chat = createClient({ baseUrl, fetch: () => assert.fail('it has sent a request') }).conversation('c');
+  const file = new File(['text'], 'a.txt');
+  for (const data of [file, new Blob(['text']), file.stream(), file.arrayBuffer(), Readable.from(['text'])]) {
+    await assert.rejects(chat.append({ role: 'user', content: [{ type: 'file', data }] }), { name: 'TypeError', message: /pass its bytes/ });
+  }
+  const cycle = {};
+  Object.assign(cycle, { left: cycle, right: cycle });
+  await assert.rejects(chat.append({ role: 'user', content: 'Hi', metadata: cycle }), /circular/);
 });

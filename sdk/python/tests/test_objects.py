@@ -1,5 +1,6 @@
 """Objects of the provider SDKs are appended as they are, and the window is a valid request."""
 
+import io
 import unittest
 import uuid
 
@@ -27,6 +28,12 @@ class Objects(unittest.TestCase):
         result = {"role": "tool", "tool_call_id": "c1", "content": "17"}
         self.chat.append_all([ChatCompletionMessage.construct(**reply), result])
         self.assertEqual(self.chat.window(format="openai")["messages"], [QUESTION, reply, result])
+
+    def test_an_open_file_is_rejected(self):
+        part = {"type": "file", "data": io.BytesIO(b"two\nlines")}
+        with self.assertRaisesRegex(TypeError, "pass its bytes"):
+            self.chat.append({"role": "user", "content": [part]})
+        self.assertEqual(self.chat.info()["last_seq"], 1)
 
     def test_responses(self):
         """The API rejects the "status": null that model_dump() would add."""

@@ -7,6 +7,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import io
 import json
 import sys
 import uuid
@@ -37,6 +38,8 @@ def _convert(value: Any) -> object:
     """Converts one level of a value that the json module does not know."""
     if isinstance(value, bytes | bytearray | memoryview):
         return base64.b64encode(bytes(value)).decode()  # as in Bedrock's and Gemini's HTTP APIs
+    if isinstance(value, io.IOBase):  # pydantic would turn it into a list of its lines
+        raise TypeError("cannot send an open file; pass its bytes, as in file.read()")
     if isinstance(value, uuid.UUID | decimal.Decimal):
         return str(value)
     if isinstance(value, datetime.date | datetime.time):

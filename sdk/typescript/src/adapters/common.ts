@@ -3,6 +3,7 @@ import { Checks } from '../checks.js';
 import { FastpacaClient } from '../client.js';
 import type { AppendOptions, Context, WindowOptions } from '../context.js';
 import { FastpacaError, hasCode } from '../errors.js';
+import { stringify } from '../json.js';
 import { CONFIG, type Names } from '../option-names.js';
 import { Ownership, requireOwner, withOwnerFields } from '../owner.js';
 import { Transport, environment, type FastpacaClientConfig } from '../transport.js';
@@ -249,7 +250,7 @@ export function canonical(value: unknown): string {
 }
 
 /** Cuts a list into requests that the server takes: 1000 messages, and 8 MiB at most. */
-export function* batches<M extends object>(messages: readonly M[], lengthOf = (message: M): number => JSON.stringify(message).length): Generator<M[]> {
+export function* batches<M extends object>(messages: readonly M[], lengthOf = (message: M): number => stringify(message).length): Generator<M[]> {
   let batch: M[] = [];
   let size = 0;
   for (const message of messages) {

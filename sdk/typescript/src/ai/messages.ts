@@ -1,6 +1,7 @@
 /** Messages as the store has them, and as `useChat` and the model need them. */
 import type { UIMessage } from 'ai';
 import { asText } from '../adapters/foreign.js';
+import { stringify } from '../json.js';
 
 /** A part of any type, as the store and the browser send it. */
 export interface Part {
@@ -75,7 +76,7 @@ export function toReply(stored: Stored): UIMessage {
 export function isSame(a: any, b: any): boolean {
   if (a === b) return true;
   const isPlain = (value: any) => typeof value === 'object' && value !== null && typeof value.toJSON !== 'function';
-  if (!isPlain(a) || !isPlain(b)) return JSON.stringify(a) === JSON.stringify(b);
+  if (!isPlain(a) || !isPlain(b)) return stringify(a) === stringify(b);
   if (Array.isArray(a) !== Array.isArray(b)) return false;
   return Object.keys({ ...a, ...b }).every(name => isSame(a[name], b[name]));
 }

@@ -1,5 +1,6 @@
 /** Splits a transcript entry that is too large for one request over several messages. */
 import type { Context } from '../context.js';
+import { stringify } from '../json.js';
 
 /** The server accepts 8 MiB in a request by default. The rest is left for the envelope. */
 const MAX_MESSAGE_BYTES = 7 << 20;
@@ -14,7 +15,7 @@ export interface Chunked {
 
 /** Returns the message itself if it fits a request, else its chunks. */
 export function split(message: { id: string }): object[] {
-  const json = JSON.stringify(message);
+  const json = stringify(message);
   if (json.length * 3 <= MAX_MESSAGE_BYTES || new TextEncoder().encode(json).length <= MAX_MESSAGE_BYTES) return [message];
   const count = Math.ceil(json.length / CHUNK_CHARACTERS) - 1;
   return Array.from({ length: count + 1 }, (_, n) => ({

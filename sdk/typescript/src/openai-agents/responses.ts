@@ -4,6 +4,7 @@
  * together with its result and its reasoning.
  */
 import { rawReasoningOf } from './resent.js';
+import { stringify } from '../json.js';
 
 type Fields = Record<string, unknown>;
 type Path = (string | number)[];
@@ -94,7 +95,7 @@ export function skeletonOf(item: Fields, message: Fields): Skeleton {
     return text;
   });
   const shared: Skeleton['shared'] = [];
-  const rest = mapStrings(JSON.parse(JSON.stringify(item)), [], (text, path) => {
+  const rest = mapStrings(JSON.parse(stringify(item)), [], (text, path) => {
     const place = text.length >= MIN_SHARED_LENGTH && places.get(text);
     if (place) shared.push([path, place]);
     return place ? '' : text;

@@ -18,6 +18,7 @@ import { Preview, hasSeq, isShortened, renumber, union, type Candidate, type Num
 import { withStandIns } from '../adapters/stand-ins.js';
 import { withoutStaleThinking } from './thinking.js';
 import type { ContextWindow, TurnRecord } from '../types.js';
+import { stringify } from '../json.js';
 
 /** Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a result, and its reasoning. */
 export interface History {
@@ -199,7 +200,7 @@ export class Run {
     const isUnchanged = this.stored?.every((entry, n) => entry === entries[n]) ?? false;
     const history = isUnchanged && !this.window.isMiscounted && !this.window.lacksQuestions;
     const candidates = entries.slice(history ? this.stored!.length : 0);
-    for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
+    for (const entry of candidates) entry.json ||= stringify(toMessage(items.get(entry)!));
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
     const limit = { budgetTokens, shortenResults: true, openCalls: 'keep' as const, leeway: leewayOf(newestReply(input)) };
     const options = { ...limit, instructions, history, summaries: history ? undefined : summaries };
