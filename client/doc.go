@@ -3,8 +3,7 @@
 //
 //	store := &client.Client{Addr: "http://localhost:4000"}
 //	chat := store.Conversation("chat-1")
-//	settings := &client.Settings{TokenBudget: 100_000, Policy: client.Policy{Strategy: "budget"}}
-//	_, err := chat.GetOrCreate(ctx, settings)
+//	_, err := chat.GetOrCreate(ctx, nil)
 //	question := client.User("Is the A-19 in stock?")
 //	_, window, err := chat.Turn(ctx, question, nil, &client.WindowOptions{Format: "openai"})
 //	// Send window.Messages to the model, and append its answer.

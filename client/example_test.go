@@ -15,8 +15,7 @@ func Example() {
 	ctx := context.Background()
 	store := &client.Client{} // FASTPACA_ADDR, or http://localhost:4000
 	chat := store.Conversation("chat-1")
-	settings := &client.Settings{TokenBudget: 100_000, Policy: client.Policy{Strategy: "budget"}}
-	if _, err := chat.Put(ctx, settings); err != nil {
+	if _, err := chat.GetOrCreate(ctx, nil); err != nil {
 		log.Fatal(err)
 	}
 	if _, err := chat.Append(ctx, client.User("Is the A-19 in stock?"), nil); err != nil {

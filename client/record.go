@@ -3,7 +3,8 @@ package client
 import "encoding/json"
 
 // Record says which messages a window has. Pass Window.Record as WriteOptions.Record when you
-// append the model's reply, and the console shows what the model saw.
+// append the model's reply, and the console shows what the model saw. Model tells the server how to
+// count tokens, and may also come alone.
 type Record struct {
 	// Model, Finish and Usage are optional. Usage is the usage object of a response of OpenAI or
 	// Anthropic, as a struct, a map or json.RawMessage.

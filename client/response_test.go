@@ -74,3 +74,13 @@ func TestWriteCreatesInOneRequest(t *testing.T) {
 	require.Equal(t, "create=true", (*requests)[0].query)
 	require.Contains(t, (*requests)[0].body, `"context":{"token_budget":500}`)
 }
+
+func TestDefaultsCanBeTurnedOff(t *testing.T) {
+	c, requests := mock(t, says(201, `{"seq":1,"window":{"messages":[]}}`))
+	create := &Settings{Policy: Policy{Strategy: "budget", Config: PolicyConfig{Keep: 0.5, KeepFirst: -1}}}
+	read := &WindowOptions{Format: "openai", WholeResults: true, OpenCalls: "drop"}
+	_, _, err := c.Conversation("a").Turn(t.Context(), User("x"), &WriteOptions{Create: create}, read)
+	require.NoError(t, err)
+	require.Contains(t, (*requests)[0].query, "open_calls=drop&shorten_results=false")
+	require.Contains(t, (*requests)[0].body, `"config":{"keep":0.5,"keep_first":0}`)
+}

@@ -105,7 +105,7 @@ func TestReplyKeepsTheRecordOfItsWindow(t *testing.T) {
 	stored, err := json.Marshal(reply)
 	require.NoError(t, err)
 	require.Contains(t, string(stored),
-		`"fastpaca_turn":{"seq":2,"source":"client","model":"m","usage":{"input":9,"cached":0,"output":2},"budget":8000,"sent":[[1,1]]}`)
+		`"fastpaca_turn":{"seq":2,"source":"client","model":"m","usage":{"input":9,"cached":0,"output":2},"budget":100000,"sent":[[1,1]]}`)
 
 	page, err := chat.Page(ctx, &client.HistoryOptions{Format: "gemini"})
 	require.NoError(t, err)

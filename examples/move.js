@@ -3,7 +3,6 @@
 import { createClient } from '@fastpaca/fastpaca'
 
 const store = createClient()
-const settings = { budget: 100_000, policy: { strategy: 'budget', config: { keep_first: 1 } } }
 
 export async function moveChat(pool, id) {
   const db = await pool.connect()
@@ -24,7 +23,7 @@ export async function moveChat(pool, id) {
 
 async function copyChat(db, old) {
   const client = old.user_id === null ? store : store.forOwner({ user: old.user_id.toString() }) // a guest's chat has no owner
-  const chat = await client.getOrCreate(String(old.id), settings)
+  const chat = await client.getOrCreate(String(old.id))
   // Read the versions before the messages, so that a copy that has lost its lock can overwrite nothing.
   const info = await chat.info()
   const { rows } = await db.query('SELECT * FROM messages WHERE chat_id = $1 ORDER BY id', [old.id])

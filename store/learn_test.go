@@ -80,6 +80,13 @@ func TestContextLearnsItsEstimator(t *testing.T) {
 	require.Empty(t, teach(httpdtest.New(t), "turn anthropic; reply claude-opus-5"), "the operator has chosen")
 }
 
+func TestRecordMayOnlyNameTheModel(t *testing.T) {
+	g := httpdtest.New(t, learning)
+	g.OK(201, "POST", "/v1/contexts/c/messages?create=true", `{"message":{"role":"assistant","content":"Hi"},"record":{"model":"claude-opus-4-6"}}`)
+	require.Contains(t, g.OK(200, "GET", "/v1/contexts/c", ""), "auto:anthropic:claude-opus-4-6")
+	require.NotContains(t, g.OK(200, "GET", "/v1/contexts/c/messages", ""), "fastpaca_turn")
+}
+
 func TestFirstTurnIsCountedAsItsProviderDoes(t *testing.T) {
 	g := httpdtest.New(t, learning)
 	tokens := func(id, query, settings string) uint64 {

@@ -20,7 +20,7 @@ async function both(steps, options = {}) {
       seen.push(json(await call.catch(error => ({ failed: error.constructor.name !== 'AssertionError' }))));
       return seen.at(-1);
     });
-    seen.push(json(await session.getItems()));
+    seen.push(json(await session.getItems(10_000))); // without a limit, ours returns the window
     results.push(seen);
   }
   assert.deepEqual(results[1], results[0]);
@@ -58,7 +58,7 @@ await both(async (session, result) => {
   await result(session.addItems([]));
   await result(session.getItems(3));
   await result(session.addItems(items));
-  for (const limit of [undefined, 0, -1, 1, 4, 100]) await result(session.getItems(limit));
+  for (const limit of [0, -1, 1, 4, 100]) await result(session.getItems(limit));
   for (let i = 0; i < 5; i++) await result(session.popItem());
   await result(session.addItems([user('After')]));
   await result(session.getItems(3));
@@ -186,7 +186,7 @@ for (const [kind, step] of Object.entries(steps)) {
   ]);
   const stored = exchanges.flat();
   await new FastpacaSession({ client, sessionId, budgetTokens: 100_000 }).addItems(stored);
-  assert.deepEqual(await new FastpacaSession({ client, sessionId }).getItems(), stored, kind);
+  assert.deepEqual(await new FastpacaSession({ client, sessionId }).getItems(1000), stored, kind);
   for (let budgetTokens = 2500; budgetTokens < 4000; budgetTokens += 197) {
     const window = await new FastpacaSession({ client, sessionId, budgetTokens }).getItems();
     const outputs = JSON.stringify(window).split(long).length - 1; // 500 tokens each
@@ -201,7 +201,7 @@ for (const [kind, step] of Object.entries(steps)) {
   assert.equal(rendered.filter(({ type }) => type === 'reasoning').length, 10, kind);
 }
 
-// A budget among the context's settings is not cut to the default policy's 200 messages.
+// Only the budget limits the number of messages.
 const configured = new FastpacaSession({ client, context: { budget: 20_000 } });
 await configured.addItems(Array.from({ length: 600 }, () => user('word '.repeat(28))));
 assert.equal((await client.conversation(await configured.getSessionId()).window()).messages.length, 600);

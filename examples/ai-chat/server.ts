@@ -30,11 +30,10 @@ const app = new Hono();
 app.post('/api/chat/:id', async c => {
   const request = { ...(await c.req.json<ChatRequest>()), id: idOf(c) };
   const title = request.message?.parts?.find(isTextUIPart)?.text?.match(/.{1,60}/u)?.[0];
-  const context = { policy: { strategy: 'budget', config: { keep_first: 1 } }, metadata: { title } } as const;
   return answerChat(
     request,
     ({ args }) => streamText({ model, providerOptions, toolApproval, stopWhen: isStepCount(20), ...args }),
-    { ...accessOf(c), tools, budgetTokens: 100_000, context },
+    { ...accessOf(c), tools, context: { metadata: { title } } },
   );
 });
 app.get('/api/chat/:id', async c => c.json(await loadChat(idOf(c), { ...accessOf(c), includeSystem: false })));

@@ -116,7 +116,7 @@ class Handler(BaseHTTPRequestHandler):
                 self.respond(200, "text/event-stream", events(chat, cursor))
             case "POST", "chats", id:
                 sent = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                chat = mine.get_or_create(id, token_budget=100_000, policy={"strategy": "budget"})
+                chat = mine.get_or_create(id)
                 ask(chat, str(sent["id"]), str(sent["text"]), sent.get("replaces"))
                 self.respond(204, "text/plain", [])
             case "DELETE", "chats", id, "reply":

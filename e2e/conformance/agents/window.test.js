@@ -98,6 +98,7 @@ for (const [name, change, window] of [
   test(`in the middle of a redacted run: ${name}`, async () => {
     const history = [user('Hello.'), said('Hi.'), user('TASK-secret'), said('OK'), user('more'), said('OK')];
     const { ask, chat, inputs, stored } = await setUp({ steps: 2, history, onStep: (n, context) => n === 1 && change(context) });
+    await chat.update({ policy: { strategy: 'budget', config: { keep_first: 0 } } }); // so that the summary stands for 'Hello.'
     await summarize(chat, 'OLD', 2);
     await ask('go-secret', { callModelInputFilter: redact });
     assert.deepEqual(inputs, ['OLD TASK-X OK more OK go-X', `${window} go-X call R1`, `${window} go-X call R1 call R2`]);
@@ -249,10 +250,23 @@ test("a shell's shortened output keeps the end of its errors", async () => {
   assert.deepEqual(printed.outcome, outcome);
 });
 
-test('without a budget the model gets everything', async () => {
-  const { ask, inputs } = await setUp({ budgetTokens: undefined, history: [user(`PASTE${words(9000)}`), said('OK')] });
+test("without a budget the session uses the conversation's", async () => {
+  const { ask, inputs, chat, session } = await setUp({ budgetTokens: undefined, history: [user(`PASTE${words(9000)}`), said('OK'), user('MORE'), said('YES')] });
   await ask('go');
-  assert.deepEqual(inputs, ['PASTE OK go']);
+  await chat.update({ budget: 500 });
+  await ask('again');
+  assert.deepEqual(inputs, ['PASTE OK MORE YES go', 'MORE YES go Done. again']);
+  assert.equal((await session.getItems(100)).length, 8, 'a limit reads the history');
+});
+
+test('a session names its model, so that the server counts as that model does', async () => {
+  const { chat, session } = await setUp({ history: [user('TASK')] });
+  const modelData = { input: [...(await session.getItems()), user('go')] };
+  await session.windowFilter({ modelData, agent: { model: 'claude-opus-5-6' } });
+  await session.addItems([user('go'), said(words(100))]);
+  const other = createClient({ baseUrl: process.env.FASTPACA_URL }).conversation(crypto.randomUUID());
+  await other.append(said(words(100)), { create: true });
+  assert.ok((await chat.message(3)).token_count > 1.2 * (await other.message(1)).token_count);
 });
 
 test('a step that the server cannot shorten fails the run', async () => {
@@ -344,7 +358,7 @@ test('the note for a cut reply is in no history, also if the chat is foreign and
   assert.match(inputs[0], /^TASK \(Earlier MORE \(Earlier READ/);
   assert.match(history, /^TASK MORE READ/);
   const bare = new FastpacaSession({ baseUrl, budgetTokens: 1000, sessionId: chat.id });
-  assert.equal(outline(await bare.getItems()), 'READ call OK Yes. go Done.');
+  assert.equal(outline(await bare.getItems()), 'TASK READ call OK Yes. go Done.');
   assert.equal(outline((await stored()).slice(8)), 'go Done.');
   await ask('go', { callModelInputFilter: ({ modelData }) => JSON.parse(JSON.stringify(modelData).replace('TASK', 'XXX')) });
   assert.match(inputs[1], /^XXX \(Earlier MORE \(Earlier READ/);

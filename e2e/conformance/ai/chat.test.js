@@ -503,7 +503,7 @@ test('a budget for the model', async () => {
   const page = new Page('budget', handle);
   const long = 'many words and '.repeat(1100); // 3300 tokens
   for (let n = 0; n < 5; n++) await page.sendMessage({ text: `${n} ${long}` });
-  assert.deepEqual(calls.slice(0, 3).map(prompt => prompt.length), [1, 3, 5], 'more than the 8000 tokens of other chats');
+  assert.deepEqual(calls.slice(0, 3).map(prompt => prompt.length), [1, 3, 5]);
   assert.ok(calls[4].length <= 5, 'and no more than fit');
 });
 

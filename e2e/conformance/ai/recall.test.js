@@ -166,9 +166,9 @@ test('a callback without args has hidden nothing, and so gets a new summary', as
 });
 
 test("recallTokens that fill the chat's own budget throw, and the remedy works", async () => {
-  const options = { ...(await remember('oversized')), recallTokens: 8000 };
+  const options = { ...(await remember('oversized')), recallTokens: 100_000 };
   const answer = ({ args }) => streamText({ model: model(() => words('Done.')), ...args });
   const send = budgetTokens => answerChat({ id: 'oversized', message: say('q', 'user', QUESTION) }, answer, { ...options, budgetTokens });
-  await assert.rejects(send(undefined), /RangeError: .*pass a larger budgetTokens.*less than 8000/);
+  await assert.rejects(send(undefined), /RangeError: .*pass a larger budgetTokens.*less than 100000/);
   assert.match(await (await send(20_000)).text(), /Done/);
 });

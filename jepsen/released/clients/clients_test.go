@@ -25,6 +25,8 @@ var changed = []string{
 	"fastpaca.Client.contexts has default fold=False",
 	"fastpaca.AsyncContext.messages has default live=False",
 	"fastpaca.Context.messages has default live=False",
+	"fastpaca.AsyncContext.window has default shorten_results=False",
+	"fastpaca.Context.window has default shorten_results=False",
 }
 
 func source(t *testing.T, dir string) string {

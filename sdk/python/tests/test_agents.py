@@ -156,7 +156,7 @@ class Agents(unittest.IsolatedAsyncioTestCase):
             lambda s: s.get_items(),
             *(lambda s, item=item: s.add_items([item]) for item in ITEMS),
             lambda s: s.add_items(ITEMS * 120),  # more than a request takes
-            *(lambda s, limit=limit: s.get_items(limit) for limit in (None, 0, 1, 3, 1500, -1)),
+            *(lambda s, limit=limit: s.get_items(limit) for limit in (10_000, 0, 1, 3, 1500, -1)),
             *[lambda s: s.pop_item()] * 12,
             lambda s: s.get_items(5),
             lambda s: s.clear_session(),
@@ -219,8 +219,8 @@ class Agents(unittest.IsolatedAsyncioTestCase):
         await Runner.run(Agent(name="Clerk", model=model), "Hi", session=session, run_config=config)
         self.assertEqual(len(model.inputs[-1]), 11)
 
-    async def test_budget_above_the_defaults(self):
-        """600 items of 19,000 tokens fit a budget of 50,000, not the server's default settings."""
+    async def test_many_small_items(self):
+        """600 items of 19,000 tokens fit a budget of 50,000, however the chat was created."""
         chat = [{"role": ("user", "assistant")[n % 2], "content": "word " * 30} for n in range(600)]
         for before in ("nothing", "metadata", "purge"):
             session = FastpacaSession(uuid.uuid4(), self.client, budget_tokens=50_000)

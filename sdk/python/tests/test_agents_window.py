@@ -215,6 +215,7 @@ class Window(unittest.IsolatedAsyncioTestCase):
                 for text in ("Hello.", "TASK-secret", "more"):
                     reply = {"role": "assistant", "content": "OK"}
                     await session.add_items([{"role": "user", "content": text}, reply])
+                await self.chat.put(policy={"strategy": "budget", "config": {"keep_first": 0}})
                 await summarize("OLD", 2)
 
                 async def on_step(n, change=change):

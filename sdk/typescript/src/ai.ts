@@ -9,7 +9,7 @@
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
 import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
-import { asBegunWork, beginTurn, checksOf, clientOf, found, ownershipOf, serverOwnerOf, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters/common.js';
+import { asBegunWork, beginTurn, checksOf, clientOf, found, ownershipOf, serverOwnerOf, transportOf, withBudget, type AdapterOptions, type OwnNames } from './adapters/common.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai/answer.js';
 import { streamOf, toChunks } from './ai/chunks.js';
 import { noteLoad } from './ai/erased.js';
@@ -53,7 +53,7 @@ export interface ChatOptions extends AdapterOptions {
   context?: ContextConfig;
   /**
    * The model gets the newest part of the chat that fits into so many tokens, with the summary of
-   * the rest if there is one. Default: the chat's own `budget`, which is 8000 if nobody has set it
+   * the rest if there is one. Default: the chat's own `budget`
    */
   budgetTokens?: number;
 }
@@ -120,7 +120,7 @@ async function ensurePinned({ client, context }: Chat, options: ChatOptions): Pr
 function creation(method: string, chat: Chat, options: ChatOptions): ContextConfig | undefined {
   const { context, budgetTokens } = options;
   const ownership = ownershipOf(method, chat.client, options);
-  return settingsFor(budgetTokens, ownership ? withOwnerFields(context, ownership.fields) : context);
+  return withBudget(ownership ? withOwnerFields(context, ownership.fields) : context, budgetTokens);
 }
 
 /**

@@ -8,7 +8,7 @@
  * stands there as the API has it, so that the context's window and pages can show it. The rest of
  * the entry is in `metadata.claude`.
  */
-import { asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, ownershipOf, settingsFor, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
+import { asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, ownershipOf, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
 import { join, split, type Chunked } from './claude/chunks.js';
 import type { FastpacaClient } from './client.js';
 import { requireOwner, type Ownership } from './owner.js';
@@ -79,7 +79,7 @@ export class FastpacaSessionStore {
     this.client = clientOf('FastpacaSessionStore', options, NAMES);
     this.ownership = ownershipOf('FastpacaSessionStore', this.client, options);
     this.prefix = prefix;
-    this.config = settingsFor(undefined, context)!;
+    this.config = context;
   }
 
   /** Adds entries. One whose uuid is there already is left out. */

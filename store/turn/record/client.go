@@ -39,6 +39,13 @@ func FromClient(text []byte) *Record {
 	return r
 }
 
+// LoneModel returns the model of a client's record, and reports whether that names one, but no window.
+func LoneModel(text []byte) (model string, isAlone bool) {
+	fields := jsonscan.ParseFields(text)
+	model = fields.Text("model")
+	return model, model != "" && fields.Get("sent") == nil
+}
+
 // AttachToReply gives r to the model's last message, among messages that will follow the seq last.
 // Those before the reply count as sent: agent frameworks store a question and its tool steps
 // together with the reply. Without a message of the model it changes nothing.

@@ -2,7 +2,7 @@
 
     from fastpaca import Client
 
-    chat = Client().get_or_create("chat-1", token_budget=100_000, policy={"strategy": "budget"})
+    chat = Client().get_or_create("chat-1")
     chat.append({"role": "user", "content": "Is the A-19 in stock?"})
     messages = chat.window(format="openai")["messages"]
 

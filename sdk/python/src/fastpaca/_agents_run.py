@@ -125,7 +125,7 @@ class Run:
                 kept.append(item)
         return kept
 
-    async def _mark_stale(self, version: int, budget: int) -> bool:
+    async def _mark_stale(self, version: int, budget: int | None) -> bool:
         """Marks the items that were edited or purged, and reports whether it has found new ones."""
         if version == self._version:
             return False
@@ -170,7 +170,7 @@ class Run:
         return self._last_call is not None
 
     async def select(
-        self, input: Sequence[Any], unfiltered: Sequence[Any], instructions: str, budget: int
+        self, input: Sequence[Any], unfiltered: Sequence[Any], instructions: str, budget: int | None
     ) -> list[Any] | None:
         """Returns the items that the model gets, or None if `without_stale` must run again."""
         if self._last_call is None:
@@ -201,7 +201,7 @@ class Run:
             window, call = await read()
         except FastpacaError as error:
             leeway = _leeway(input)
-            if error.code != "budget_too_small" or not leeway:
+            if error.code != "budget_too_small" or not leeway or budget is None:
                 raise
             warn_over_budget(self._context)
             read = partial(read, budget_tokens=budget + leeway)

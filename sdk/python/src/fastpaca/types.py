@@ -207,8 +207,8 @@ class WindowOptions(TypedDict, total=False):
     recall_tokens: int | None
     recall_query: str | None
     recall_scope: str | None
-    shorten_results: bool
-    open_calls: Literal["keep"] | None
+    shorten_results: bool | None
+    open_calls: Literal["keep", "drop"] | None
     stale_thinking: bool
 
 

@@ -138,14 +138,15 @@ export async function collect<T>(elements: AsyncIterable<T>): Promise<T[]> {
   return all;
 }
 
-/**
- * Returns the settings for a new conversation. A budget, given in either place, brings the policy
- * `budget`: the server's default policy would cut the window to 200 messages however large it is.
- */
-export function settingsFor(budgetTokens: number | undefined, config: ContextConfig | undefined): ContextConfig | undefined {
-  const budget = config?.budget ?? config?.token_budget ?? budgetTokens;
-  if (budget === undefined) return config;
-  return { ...config, budget, policy: config?.policy ?? { strategy: 'budget' } };
+/** Returns the settings of a new conversation, which gets the adapter's budget unless they have one. Its policy and its summaries follow that. */
+export function withBudget(config: ContextConfig | undefined, budgetTokens: number | undefined): ContextConfig | undefined {
+  const hasOwn = (config?.budget ?? config?.token_budget) !== undefined;
+  return hasOwn || budgetTokens === undefined ? config : { ...config, budget: budgetTokens };
+}
+
+/** Returns the options for a read in a format that has the same messages as the read without it. A provider's format has other defaults. */
+export function asUnformatted({ shortenResults = false, openCalls }: Limit): Pick<WindowOptions, 'shortenResults' | 'openCalls'> {
+  return { shortenResults, openCalls: openCalls ?? 'drop' };
 }
 
 /**

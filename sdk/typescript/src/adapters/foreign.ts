@@ -2,7 +2,7 @@
  * Messages that other programs have stored: by an import, through the gateway, or with another SDK.
  * An adapter restores its own messages exactly, and has the server convert these.
  */
-import { readWindow, type Limit } from './common.js';
+import { asUnformatted, readWindow, type Limit } from './common.js';
 import type { Context, WindowOptions } from '../context.js';
 import { isOmittedReply } from './stand-ins.js';
 
@@ -23,7 +23,7 @@ const ROLES: Record<string, string> = { developer: 'system', model: 'assistant' 
 const PLAIN_FIELDS = new Set(['seq', 'id', 'role', 'content', 'parts', 'metadata', 'token_count', 'inserted_at']);
 
 export function windowSource(context: Context, limit: Limit): Source {
-  return async format => [await readWindow<Fields>(context, { ...limit, format, explain: true })];
+  return async format => [await readWindow<Fields>(context, { ...limit, ...asUnformatted(limit), format, explain: true })];
 }
 
 /** Spares the steps of a run the request of a source, while their windows have the same foreign messages. */

@@ -9,14 +9,15 @@
  */
 import { BaseListChatMessageHistory } from '@langchain/core/chat_history';
 import { mapStoredMessagesToChatMessages, type BaseMessage, type StoredMessage } from '@langchain/core/messages';
-import { append, asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, ownershipOf, settingsFor, windowOf, type AdapterOptions, type OwnNames, type OwnerOption } from '../adapters/common.js';
+import { append, asBegunWork, batches, beginTurn, claim, clientOf, found, mayRead, ownershipOf, windowOf, withBudget, type AdapterOptions, type OwnNames, type OwnerOption } from '../adapters/common.js';
 import type { FastpacaClient } from '../client.js';
-import { convertForeign, liveSource, windowSource } from '../adapters/foreign.js';
+import { convertForeign, windowSource } from '../adapters/foreign.js';
 import { asInWindow, countBlocks } from './cuts.js';
 import { withCount } from './resent.js';
 import { HistoryReads } from './history-reads.js';
 import { withoutAnyThinking, withoutStaleThinking } from './thinking.js';
 import { staleInTurns } from '../adapters/thinking.js';
+import { report } from '../adapters/report.js';
 import { hasCode } from '../errors.js';
 import type { Context } from '../context.js';
 import type { AppendBatchResponse, ContextConfig } from '../types.js';
@@ -28,7 +29,7 @@ export interface FastpacaChatMessageHistoryOptions extends AdapterOptions, Owner
   sessionId: string;
   /**
    * Has `getMessages()` return the newest part of the chat that fits into so many tokens, with the
-   * summary of the rest if there is one. Without it you get all messages.
+   * summary of the rest if there is one. Default: the chat's own `budget`
    */
   budgetTokens?: number;
   /** Settings for a new context, such as its `policy`. */
@@ -40,7 +41,6 @@ type Members = Record<string, any>;
 const NAMES: OwnNames<FastpacaChatMessageHistoryOptions> = { sessionId: 1, owner: 1, budgetTokens: 1, context: 1 };
 const ROLES: Record<string, string> = { human: 'user', ai: 'assistant', system: 'system', tool: 'tool' };
 const TYPES: Record<string, string> = { user: 'human', assistant: 'ai', tool: 'tool' };
-const PAGE = 1000;
 
 export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
   lc_namespace = ['fastpaca', 'langgraph'];
@@ -53,7 +53,7 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
     const { sessionId, budgetTokens, context } = options;
     this.client = clientOf('FastpacaChatMessageHistory', options, NAMES);
     this.ownership = ownershipOf('FastpacaChatMessageHistory', this.client, options);
-    this.options = { sessionId, budgetTokens, context: settingsFor(budgetTokens, context), reads: new HistoryReads() };
+    this.options = { sessionId, budgetTokens, context: withBudget(context, budgetTokens), reads: new HistoryReads() };
   }
 
   async getMessages(): Promise<BaseMessage[]> {
@@ -61,9 +61,9 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
     const context = await this.client.context(sessionId);
     if (!(await mayRead(context, this.ownership))) return reads.note([]);
     beginTurn(this.client, sessionId);
-    const window = budgetTokens === undefined ? undefined : await windowOf<Members>(context, budgetTokens);
-    const messages = budgetTokens === undefined ? await collect(context.messages<Members>({ view: 'live', pageSize: PAGE })) : (window?.messages ?? []);
-    const source = budgetTokens === undefined ? liveSource(context, 1) : windowSource(context, { budgetTokens });
+    const window = await windowOf<Members>(context, budgetTokens);
+    const messages = window?.messages ?? [];
+    const source = windowSource(context, { budgetTokens });
     const converted = await convertForeign(messages, ({ metadata }) => Boolean(metadata?.langchain), 'openai', source);
     const served = messages.flatMap((message, n) => withId(message, converted[n]));
     const cut = mapStoredMessagesToChatMessages(served.map(fromMessage)).map((message, n) => asInWindow(message, served[n], served[n].metadata?.langchain?.blocks));
@@ -87,7 +87,8 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
       const settings = await claim(chat, this.ownership, context);
       const appended: AppendBatchResponse[] = [];
       const before = reads.watch.seq;
-      for (const batch of batches(stored)) appended.push(await append(this.client, sessionId, batch, settings));
+      const record = recordOf(messages);
+      for (const batch of batches(stored)) appended.push(await append(this.client, sessionId, batch, settings, { record }));
       // More than one request is an import. A program's spy may return nothing.
       const isTurn = appended.length === 1 && Array.isArray(appended[0]?.results);
       if (isTurn && reads.watch.isLostAt(messages, appended[0].results, before)) await removeThinking(chat, messages, appended[0]);
@@ -101,6 +102,13 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
     this.options.reads.forget();
     if (await mayRead(context, this.ownership)) await found(context.rewrite(1));
   }
+}
+
+/** Names the model of the last message, if that is a reply, so that the server counts tokens as that model does. */
+function recordOf(messages: BaseMessage[]): { model: string } | undefined {
+  const about: Members = messages.at(-1)?.response_metadata ?? {};
+  const { model } = report({ model: about.model_name ?? about.model });
+  return model ? { model } : undefined;
 }
 
 function storedForm(message: BaseMessage): Members {

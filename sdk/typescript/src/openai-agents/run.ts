@@ -156,7 +156,7 @@ export class Run {
   }
 
   /** Marks the items that were edited or purged, and reports whether it has found new ones. */
-  private async markStale(version: number, budgetTokens: number): Promise<boolean> {
+  private async markStale(version: number, budgetTokens: number | undefined): Promise<boolean> {
     if (version === this.version) return false;
     const now = await readWindow<StoredItem>(this.context, { budgetTokens, explain: true });
     this.version = now.version;
@@ -190,7 +190,7 @@ export class Run {
   }
 
   /** Returns the items that the model gets, or undefined if the input must pass `withoutStale` again. */
-  async select({ input, instructions, unfiltered, restored }: Filtered, budgetTokens: number): Promise<AgentInputItem[] | undefined> {
+  async select({ input, instructions, unfiltered, restored }: Filtered, budgetTokens: number | undefined): Promise<AgentInputItem[] | undefined> {
     if (input.length === 0) return input;
     this.firstKeys ??= new Set(unfiltered.map(keyOf));
     const isNested = this.isNested(unfiltered);
