@@ -40,7 +40,7 @@ func newChat(t *testing.T) *client.Conversation {
 	store := &client.Client{Addr: os.Getenv("FASTPACA_TEST_ADDR")}
 	require.NotEmpty(t, store.Addr, "set FASTPACA_TEST_ADDR to a server for tests, or run make test-sdk")
 	chat := store.Conversation(rand.Text())
-	_, err := chat.Create(t.Context(), &client.Settings{TokenBudget: 100_000, Policy: client.Policy{Strategy: "budget"}})
+	_, err := chat.Create(t.Context(), nil)
 	require.NoError(t, err)
 	return chat
 }

@@ -13,7 +13,6 @@ from openai import OpenAI
 from openai.types.chat import ChatCompletionMessageFunctionToolCall as ToolCall
 
 MODEL = os.environ.get("MODEL", "gpt-6.1-terra")
-BUDGET = int(os.environ.get("BUDGET", "100000"))
 MAX_STEPS = 10
 SYSTEM = {"role": "system", "content": "You sell bicycle parts. Be brief."}
 STOCK_TOOL = {
@@ -35,12 +34,8 @@ def run_tool(call: ToolCall) -> dict[str, str]:
 
 
 def reply(user: str, chat_id: str, text: str) -> str:
-    chat = store.for_owner({"user": user}).get_or_create(
-        chat_id,
-        token_budget=BUDGET,
-        policy={"strategy": "summarize"},
-        metadata={"title": text[:40]},
-    )
+    mine = store.for_owner({"user": user})
+    chat = mine.get_or_create(chat_id, metadata={"title": text[:40]})
     window = chat.turn({"role": "user", "content": text}, format="openai", record=True)
     for _ in range(MAX_STEPS):
         completion = openai.chat.completions.create(

@@ -4,7 +4,6 @@ import { createClient } from '@fastpaca/fastpaca';
 import OpenAI from 'openai';
 
 const model = process.env.MODEL ?? 'gpt-6.1-terra';
-const budget = Number(process.env.BUDGET ?? 100_000);
 const MAX_STEPS = 10;
 const system = { role: 'system', content: 'You sell bicycle parts. Be brief.' } as const;
 const parameters = { type: 'object', properties: { sku: { type: 'string' } } };
@@ -21,7 +20,7 @@ function runTool(call: OpenAI.ChatCompletionMessageFunctionToolCall) {
 
 async function reply(user: string, chatId: string, text: string): Promise<string> {
   const metadata = { title: text.slice(0, 40) };
-  const chat = await store.forOwner({ user }).getOrCreate(chatId, { budget, policy: 'summarize', metadata });
+  const chat = await store.forOwner({ user }).getOrCreate(chatId, { metadata });
   let window = await chat.turn({ role: 'user', content: text }, { format: 'openai', record: true });
   for (let step = 0; step < MAX_STEPS; step++) {
     const { choices, usage } = await openai.chat.completions.create({
