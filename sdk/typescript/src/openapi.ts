@@ -161,7 +161,7 @@ export interface components {
                 keep?: number;
                 /**
                  * Format: int64
-                 * @description Number of initial user messages that are never dropped. Any strategy.
+                 * @description Number of initial user messages that are never dropped. Any strategy. If it is omitted, budget and summarize keep the first one, provided that it takes at most half of the budget.
                  */
                 keep_first?: number;
                 /**
@@ -182,14 +182,14 @@ export interface components {
         ContextConfig: {
             /**
              * Format: int64
-             * @description Target size of the window, in tokens. Default 8000.
+             * @description Target size of the window, in tokens. Default 100000.
              */
             token_budget?: number;
             /** @description Default 0.7. */
             trigger_ratio?: number;
-            /** @description A policy, or the name of a strategy: "budget" is short for {"strategy":"budget"}. Responses have the object. */
+            /** @description A policy, or the name of a strategy: "budget" is short for {"strategy":"budget"}. Responses have the object. Default budget. */
             policy?: components["schemas"]["Policy"] | ("budget" | "summarize" | "last_n" | "skip_parts" | "manual");
-            /** @description Token counter for this context: a value of FASTPACA_TOKEN_ESTIMATOR. Empty: the server's. */
+            /** @description Token counter for this context: a value of FASTPACA_TOKEN_ESTIMATOR. Empty: the context learns it from its turns. */
             token_estimator?: string;
             /**
              * Format: int64
@@ -221,7 +221,7 @@ export interface components {
             /** @description Share of the budget above which needs_compaction is true, and the policies last_n and skip_parts act. */
             trigger_ratio: number;
             policy: components["schemas"]["Policy"];
-            /** @description Absent if the server's default is used. */
+            /** @description Absent if the server's default is used. It begins with auto: if the context has learned it. */
             token_estimator?: string;
             /**
              * Format: int64
@@ -273,6 +273,11 @@ export interface components {
             /** @description For exports: where the policy has cut, so that a copy with the same messages and settings serves the same window. Opaque. */
             tally?: string;
             purged_ids?: components["schemas"]["ExportedPurgedIds"];
+            /**
+             * @description For exports: the value for the parameter defaults of the copy's PUT.
+             * @enum {string}
+             */
+            defaults?: "current" | "declined";
             stale_thinking?: components["schemas"]["StaleThinking"];
             usage?: components["schemas"]["ExportedUsage"];
             /** @description With incarnation=true: differs between contexts that have had the same id. Opaque. */
@@ -764,7 +769,7 @@ export interface components {
             truncated?: number;
             /** @description True if the system messages, the latest user message and the latest step alone exceed token_budget; otherwise absent. */
             over_budget?: boolean;
-            /** @description With open_calls=keep: the calls that stay without a stored result. Absent if there are none. */
+            /** @description The calls that stay without a stored result. Absent if there are none. */
             open_calls?: components["schemas"]["OpenCall"][];
             /** @description The seqs of the questions that stay without their replies. Absent if there are none. */
             omitted_replies?: number[];
@@ -811,7 +816,7 @@ export interface components {
             /** Format: int64 */
             truncated?: number;
             over_budget?: boolean;
-            /** @description With open_calls=keep: the calls that stay without a stored result. Absent if there are none. */
+            /** @description The calls that stay without a stored result. Absent if there are none. */
             open_calls?: components["schemas"]["OpenCall"][];
             /** @description The seqs of the questions that stay without their replies. Absent if there are none. */
             omitted_replies?: number[];
