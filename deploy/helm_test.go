@@ -145,7 +145,7 @@ func TestChartPackage(t *testing.T) {
 	require.Equal(t, read(t, archive), read(t, pack()))
 	out, err := helm(t, "", everything, "template", "fastpaca", archive)
 	require.NoError(t, err, out)
-	require.Equal(t, render(t, everything), strings.ReplaceAll(out, "fastpaca-1.2.0-rc1", "fastpaca-0.12.0"))
+	require.Equal(t, render(t, everything), strings.ReplaceAll(out, "fastpaca-1.2.0-rc1", "fastpaca-0.13.0"))
 	require.Contains(t, out, "helm.sh/chart: fastpaca-1.2.0-rc1")
 	out, err = helm(t, "", "", "template", "fastpaca", archive)
 	require.NoError(t, err, out)

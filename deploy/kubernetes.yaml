@@ -101,7 +101,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: fastpaca}}
       containers:
         - name: fastpaca
-          image: REGISTRY/fastpaca:v0.12.0
+          image: REGISTRY/fastpaca:v0.13.0
           ports:
             - {name: http, containerPort: 4000}
             - {name: metrics, containerPort: 4001}

@@ -22,7 +22,7 @@ func TestPackageVersion(t *testing.T) {
 	f("v1.2.3-4-gabcdef0", "1.2.3+4.gabcdef0")
 	f("v1.2.3-4-gabcdef0-dirty", "1.2.3+4.gabcdef0.dirty")
 	f("v1.3.0-rc1-4-gabcdef0", "1.3.0-rc1+4.gabcdef0")
-	f("abcdef0", "0.12.0-dev+git20261218051048.abcdef0")
-	f("1234567-dirty", "0.12.0-dev+git20261218051048.1234567.dirty")
-	f("dev", "0.12.0-dev+git20261218051048.dev")
+	f("abcdef0", "0.13.0-dev+git20261218051048.abcdef0")
+	f("1234567-dirty", "0.13.0-dev+git20261218051048.1234567.dirty")
+	f("dev", "0.13.0-dev+git20261218051048.dev")
 }

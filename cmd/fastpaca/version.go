@@ -10,7 +10,7 @@ import (
 )
 
 // nextRelease is the release that this source becomes. TestOneVersion lists where else it is stated.
-const nextRelease = "v0.12.0"
+const nextRelease = "v0.13.0"
 
 // unnamed is the version of a build that neither the Makefile nor Go's module system has named.
 const unnamed = "dev"

@@ -23,7 +23,7 @@ func TestInstalled(t *testing.T) {
 	// build makes the source archive, and then the wheel from that archive.
 	dist := t.TempDir()
 	run(t, dist, nil, oldest, "-m", "build", "--no-isolation", "--outdir", dist, sources)
-	wheel := "pip install " + filepath.Join(dist, "fastpaca-0.12.0-py3-none-any.whl")
+	wheel := "pip install " + filepath.Join(dist, "fastpaca-0.13.0-py3-none-any.whl")
 
 	readme, err := os.ReadFile("README.md")
 	require.NoError(t, err)
