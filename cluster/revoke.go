@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // Tokens of clients that were revoked are in the placement map, which every node has. So a node
