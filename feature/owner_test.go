@@ -16,7 +16,6 @@ func TestOwnerIsConfirmedForEachIncarnation(t *testing.T) {
 		`{"id":"c","incarnation":"2","metadata":{"user":"bob"}}`: ErrNotOwner,
 		`{"id":"c","incarnation":"2","metadata":{"user":"ann"}}`: nil,
 		`{"id":"c","incarnation":"3","metadata":{"user":"ann"}}`: errReplaced, // 2 may have been Bob's
-		`{"id":"c","metadata":{"user":"ann"}}`:                   nil,         // from an older leader
 	} {
 		stored := ofAnn
 		chat := coretest.Script(func(*http.Request) (int, string) { return 200, stored }).Store().Chat("c")

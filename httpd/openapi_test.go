@@ -108,6 +108,8 @@ func (o *openapi) checkKeyword(s map[string]any, keyword string, arg, v any, at 
 		ok = !isList || len(list) >= int(arg.(float64))
 	case "maxItems":
 		ok = !isList || len(list) <= int(arg.(float64))
+	case "maxProperties":
+		ok = !isObject || len(object) <= int(arg.(float64))
 	case "items":
 		for i, item := range list {
 			if msg := o.check(arg, item, fmt.Sprintf("%s[%d]", at, i)); msg != "" {

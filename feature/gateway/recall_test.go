@@ -160,7 +160,7 @@ func TestRecallHonorsEveryOwner(t *testing.T) {
 				g.tell(org+team, org+"-"+team)
 			}
 		}
-		token := g.as(g.OK("POST", "/v1/tokens", doc{"metadata": doc{"user": 1}, "scopes": []string{"generate"}}).Fields().Text("token"))
+		token := g.as(g.OK("POST", "/v1/tokens", doc{"metadata": doc{"org": "b", "user": 1}, "scopes": []string{"generate"}}).Fields().Text("token"))
 		chats := 0
 		recalled := func(caller *rig, headers ...string) (codes []string) {
 			chats++
@@ -175,11 +175,12 @@ func TestRecallHonorsEveryOwner(t *testing.T) {
 			return codes
 		}
 		const settings, owner = "X-Fastpaca-Settings", "X-Fastpaca-Owner"
-		for _, caller := range []*rig{g, token} {
-			require.ElementsMatch(t, []string{"a-x", "a-y", "b-x", "b-y"}, recalled(caller))
-			require.ElementsMatch(t, []string{"b-x", "b-y"}, recalled(caller, settings, `{"owner":{"org":"b","user":"1"}}`))
-			require.ElementsMatch(t, []string{"a-x", "b-x"}, recalled(caller, owner, `{"team":"x"}`))
-			require.Equal(t, []string{"b-x"}, recalled(caller, settings, `{"owner":{"org":"b"}}`, owner, `{"team":"x"}`))
-		}
+		require.ElementsMatch(t, []string{"a-x", "a-y", "b-x", "b-y"}, recalled(g))
+		require.ElementsMatch(t, []string{"b-x", "b-y"}, recalled(g, settings, `{"owner":{"org":"b","user":"1"}}`))
+		require.ElementsMatch(t, []string{"a-x", "b-x"}, recalled(g, owner, `{"team":"x"}`))
+		require.Equal(t, []string{"b-x"}, recalled(g, settings, `{"owner":{"org":"b"}}`, owner, `{"team":"x"}`))
+
+		// A token cannot send these headers, and its own metadata are the owner.
+		require.ElementsMatch(t, []string{"b-x", "b-y"}, recalled(token))
 	})
 }

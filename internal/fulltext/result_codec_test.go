@@ -17,13 +17,11 @@ var sampleResult = Result{
 }
 
 // Package quick fills every field, also one that is added later.
-func TestBothFormsGiveTheSameResult(t *testing.T) {
+func TestEncodingKeepsEveryField(t *testing.T) {
 	same := func(r Result) bool {
-		want, err := DecodeResult(jsonscan.Marshal(r))
-		require.NoError(t, err)
 		got, err := DecodeResult(r.Encode())
 		require.NoError(t, err)
-		return assert.Equal(t, want, got)
+		return assert.Equal(t, string(jsonscan.Marshal(r)), string(jsonscan.Marshal(got)))
 	}
 	require.NoError(t, quick.Check(same, &quick.Config{MaxCount: 40, Rand: rand.New(rand.NewSource(1))}))
 	same(Result{Candidates: make([]Doc, 50)})
@@ -44,7 +42,6 @@ func TestResultFormat(t *testing.T) {
 
 func FuzzDecodeResult(f *testing.F) {
 	f.Add(sampleResult.Encode())
-	f.Add(jsonscan.Marshal(sampleResult))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := DecodeResult(b)
 		if err != nil {

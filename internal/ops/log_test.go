@@ -178,7 +178,7 @@ func TestAuditLogAccountsForEveryLine(t *testing.T) {
 	l := NewLogger(sink, LevelError)
 	defer l.Close()
 	audit := l.Audit()
-	const sent = auditQueue + 5000
+	const sent = 2*auditQueue + 5000 // the stuck writer may hold a full queue too
 	for range sent {
 		audit.Line(LevelInfo, "purge").Send("")
 	}

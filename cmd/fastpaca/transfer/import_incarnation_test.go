@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"bytes"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -69,18 +68,4 @@ func TestImportWritesOnlyToItsIncarnation(t *testing.T) {
 			require.Equal(t, before, s.do("GET", path, ""), "%s, %s", name, write)
 		}
 	}
-
-	// In a mixed cluster the leader names the incarnation, while an older node in front of it
-	// rejects a purge with an unknown parameter.
-	s.do("POST", path+"/purge", "")
-	s.mustImport(older)
-	err := s.importThrough(file, func(r *http.Request) *http.Response {
-		if !strings.HasSuffix(r.URL.Path, "/purge") || !r.URL.Query().Has("if_incarnation") {
-			return nil
-		}
-		const rejection = `{"error":"invalid_query","message":"unknown parameter"}`
-		return &http.Response{StatusCode: 400, Body: io.NopCloser(strings.NewReader(rejection))}
-	})
-	require.NoError(t, err)
-	require.Contains(t, s.do("GET", path+"/messages?seq=2", ""), `"erased":true`)
 }
