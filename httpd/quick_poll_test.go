@@ -20,8 +20,6 @@ import (
 	"github.com/fastpaca/context-store/store/storetest"
 )
 
-const oneMessage = `{"message":{"role":"user","parts":[{"type":"text","text":"x"}]}}`
-
 // TestPolledAnswers are those of fasthttp's way, byte for byte.
 func TestPolledAnswers(t *testing.T) {
 	plain, g := newRig(t), newPolledRig(t)

@@ -89,6 +89,8 @@ func TestPublicAddressReachesNoContext(t *testing.T) {
 	}
 }
 
+const oneMessage = `{"message":{"role":"user","parts":[{"type":"text","text":"x"}]}}`
+
 func TestSourceDecidesOnlyWithoutAKey(t *testing.T) {
 	f := func(g *rig, status int, source string, headers ...string) {
 		t.Helper()

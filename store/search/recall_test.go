@@ -22,6 +22,7 @@ func TestRecallQuotesWhatTheWindowLacks(t *testing.T) {
 		_, err := op.Append(store.Write{Body: fmt.Appendf(nil, `{"message":{"role":%q,"content":%q}}`, role, text), Create: true})
 		require.NoError(t, err)
 	}
+	say("user", "Hello.") // stays in every window
 	say("user", "My parrot is called Ferdinand.")
 	for range 10 {
 		say("assistant", strings.Repeat("Nice weather today. ", 20))
@@ -37,7 +38,7 @@ func TestRecallQuotesWhatTheWindowLacks(t *testing.T) {
 	recall := &Recall{Tokens: 150}
 	require.NoError(t, searcher.BuildWindow(&op, recall, &window.Request{Budget: budget}))
 	require.Contains(t, string(op.Window.AppendMessages(nil)), "Ferdinand")
-	require.EqualValues(t, 1, recall.Quoted[0].Seq)
+	require.EqualValues(t, 2, recall.Quoted[0].Seq)
 	require.LessOrEqual(t, op.Window.Used(), uint64(budget))
 
 	err := searcher.BuildWindow(&op, &Recall{Tokens: budget}, &window.Request{Budget: budget})

@@ -61,7 +61,7 @@ func TestBadRecalls(t *testing.T) {
 	c := httpdtest.NewChat(t)
 	require.Empty(t, c.Recall("").Recalled)
 	for _, query := range []string{
-		"recall_tokens=-1", "recall_tokens=8000", "recall_tokens=9&budget_tokens=9", "recall_query=x", "recall_scope=user",
+		"recall_tokens=-1", "recall_tokens=100000", "recall_tokens=9&budget_tokens=9", "recall_query=x", "recall_scope=user",
 		"recall_tokens=9&scope=all", "recall_tokens=9&recall_query=" + strings.Repeat("a", 1025),
 	} {
 		c.Do("GET", c.Base+"/context?"+query, "").Want(t, 400)
