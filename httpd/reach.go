@@ -23,9 +23,9 @@ const (
 	maxChecks = 16
 )
 
-// streamPairs returns the metadata that the context of a stream must keep: that of the token, and
+// reachPairs returns the metadata that the context of a stream or a write must keep: that of the token, and
 // the owner.
-func streamPairs(w *work) []state.Pair {
+func reachPairs(w *work) []state.Pair {
 	pairs := w.scope().Pairs()
 	if g := w.who.Grant; g != nil {
 		for _, p := range g.Pairs {
@@ -37,7 +37,7 @@ func streamPairs(w *work) []state.Pair {
 
 // guard returns the filter for the events of a stream, or nil if it needs none.
 func (s *Server) guard(w *work) *stream.Guard {
-	pairs := streamPairs(w)
+	pairs := reachPairs(w)
 	if len(pairs) == 0 && !w.untrusted() {
 		return nil
 	}

@@ -44,6 +44,16 @@ func (c *clauses) has(tag clauseTag) bool { return c.tags&(1<<tag) != 0 }
 // configures reports whether a clause may change the settings of the context.
 func (c *clauses) configures() bool { return c.has(clauseAdopt) || c.has(clauseEstimator) }
 
+// hasConfiguringClause is configures for an encoded put.
+func hasConfiguringClause(put []byte) bool {
+	if clauseCount(put) == 0 {
+		return false
+	}
+	c := command{kind: kindPut}
+	_, err := c.decodeClauses(put)
+	return err == nil && c.clauses.configures()
+}
+
 // endClause completes the clause whose value begins at cmd[from]. Only further clauses may follow it.
 func endClause(cmd []byte, from int, tag clauseTag) []byte {
 	binary.LittleEndian.PutUint16(cmd[offClauses:], clauseCount(cmd)+1)

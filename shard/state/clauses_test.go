@@ -177,6 +177,12 @@ func TestOwnerIsCheckedAtItsPlaceInTheLog(t *testing.T) {
 	}
 }
 
+func TestAnOwnerLoadsNoMessages(t *testing.T) {
+	put := func() []byte { return EncodePut(nil, &Put{ID: talkID, HasTTL: true, TTLSeconds: 9}) }
+	require.Equal(t, HeadOnly, ExtentOf(RequireOwner(put(), ownerAnn())))
+	require.Equal(t, AllMessages, ExtentOf(RequireOwner(currentDefaults().AdoptWith(put()), ownerAnn())))
+}
+
 func TestLogOnlyEqualsAnAppendAndARemoval(t *testing.T) {
 	one, two := newTalk(t, Put{}), newTalk(t, Put{})
 	keyed := func() []byte {

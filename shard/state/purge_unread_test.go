@@ -69,8 +69,11 @@ func TestPurgeUnreadAgreesWithReplicas(t *testing.T) {
 	require.False(t, ok, "the stub has no version")
 	_, ok = corrupt.PurgeUnread(agedPurge("c", 1_900_000_000_000))
 	require.False(t, ok, "the stub has no renewals")
-	purge, ok := corrupt.PurgeUnread(MatchPurge(EncodePurge(nil, id), NewMatch(7, AnyStatus, []Pair{{[]byte("user"), []byte("u1")}})))
+	ofU1 := NewMatch(7, AnyStatus, []Pair{{[]byte("user"), []byte("u1")}})
+	purge, ok := corrupt.PurgeUnread(MatchPurge(EncodePurge(nil, id), ofU1))
 	require.True(t, ok)
+	forOwner, _ := corrupt.PurgeUnread(RequireOwner(MatchPurge(EncodePurge(nil, id), ofU1), ofU1))
+	require.Equal(t, purge, forOwner)
 	require.Equal(t, CodeOK, apply(purge, intact, corrupt))
 	var indexed pairMatch
 	corrupt.catalog.pairs.find(pairHash([]byte("user"), []byte("u1")), &indexed)
