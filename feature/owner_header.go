@@ -35,7 +35,7 @@ func ParseOwner(values ...[]byte) (*Owner, error) {
 	if len(values) != 1 {
 		return nil, errBadOwner
 	}
-	text := decodeHeader(values[0])
+	text := DecodeHeader(values[0])
 	fields := jsonscan.ParseFields(text)
 	if len(fields) == 0 || len(fields) > maxOwnerFields || len(text) > maxOwnerBytes {
 		return nil, errBadOwner

@@ -21,7 +21,7 @@ func badSettings(message string) error {
 // ParseSettings reads that header. The owner is nil unless it names one, and is also in the metadata
 // of the settings. The store checks their values when it creates a context.
 func ParseSettings(header []byte) (settings jsonscan.Fields, owner *Owner, err error) {
-	all := jsonscan.ParseFields(decodeHeader(header))
+	all := jsonscan.ParseFields(DecodeHeader(header))
 	settings = all.Without("owner")
 	unknown := settings.Without("metadata", "ttl_seconds", "policy", "token_budget", "trigger_ratio", "token_estimator")
 	if all == nil || len(unknown) > 0 {
@@ -54,9 +54,9 @@ func WithMetadata(settings, more jsonscan.Fields) (jsonscan.Fields, error) {
 	return settings.With("metadata", metadata.Encode()), nil
 }
 
-// decodeHeader returns a copy of a header's value in UTF-8. JavaScript's fetch and Python's
+// DecodeHeader returns a copy of a header's value in UTF-8. JavaScript's fetch and Python's
 // http.client send Latin-1, whose accented letters are almost never valid UTF-8.
-func decodeHeader(value []byte) (text []byte) {
+func DecodeHeader(value []byte) (text []byte) {
 	if utf8.Valid(value) {
 		return bytes.Clone(value)
 	}

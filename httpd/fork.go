@@ -30,6 +30,7 @@ func (s *Server) serveFork(ctx *fasthttp.RequestCtx, w *work) error {
 	if !w.who.Covers([]byte(want.ID)) {
 		return outsidePrefix(w)
 	}
+	nameOverruled(ctx, w.confinedTo, text, "metadata", "merge_metadata")
 	job, err := s.forks.Start(s.storeFor(w), string(w.ID), fork.Request(want))
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ const { id, created_at } = await conversations.create({ metadata: { topic: 'demo
 assert.match(id, /^conv_/);
 assert.ok(Math.abs(created_at - Date.now() / 1000) < 3600, 'created_at is in seconds');
 assert.deepEqual(await conversations.retrieve(id), { id, object: 'conversation', created_at, metadata: { topic: 'demo' } });
-assert.deepEqual((await conversations.update(id, { metadata: { user: 'u1' } })).metadata, { user: 'u1' });
+assert.deepEqual((await conversations.update(id, { metadata: { user: 'u1' } })).metadata, { topic: 'demo', user: 'u1' });
 
 // Pages
 for (let n = 1; n < 45; n += 11) {

@@ -26,11 +26,13 @@ func TestConversation(t *testing.T) {
 		require.Contains(t, c.Want(200, "GET", "/v1/contexts/"+c.id, ""), `"metadata":{"topic":"demo"}`)
 		require.Len(t, c.list("").Data, 1)
 
-		require.JSONEq(t, fmt.Sprintf(want, got.CreatedAt, `{"user":"u1"}`), c.Want(200, "POST", c.base, `{"metadata":{"user":"u1"}}`))
+		require.JSONEq(t, fmt.Sprintf(want, got.CreatedAt, `{"topic":"demo","user":"u1"}`), c.Want(200, "POST", c.base, `{"metadata":{"user":"u1"}}`))
 		c.fails(400, "invalid_metadata", "POST", c.base, `{}`)
 		const odd = `{"us\u0065r":"\ud800<&>","a":""}`
 		require.Contains(t, c.Want(200, "POST", c.base, `{"metadata":`+odd+`}`), `"\ud800<&>"`, "text stays as it is")
-		require.JSONEq(t, fmt.Sprintf(want, got.CreatedAt, `{}`), c.Want(200, "POST", c.base, `{"metadata":null}`))
+		for _, removal := range []string{`{"user":null,"a":null,"missing":null}`, `null`} {
+			require.JSONEq(t, fmt.Sprintf(want, got.CreatedAt, `{"topic":"demo"}`), c.Want(200, "POST", c.base, `{"metadata":`+removal+`}`))
+		}
 
 		require.JSONEq(t, `{"id":"`+c.id+`","object":"conversation.deleted","deleted":true}`, c.Want(200, "DELETE", c.base, ""))
 		for _, call := range [][3]string{

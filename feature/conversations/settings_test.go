@@ -51,13 +51,13 @@ func TestUpdateKeepsTheOwner(t *testing.T) {
 		}{
 			{`{"title":"a"}`, doc{"title": "a"}},
 			{`{"user":"Zoë","org":7,"title":"b"}`, doc{"title": "b"}}, // as the conversation was returned
-			{`{"us\u0065r":"bob","org":null,"topic":"c"}`, doc{"topic": "c"}},
-			{`null`, doc{}},
+			{`{"us\u0065r":"bob","org":null,"topic":"c"}`, doc{"title": "b", "topic": "c"}},
+			{`{"title":null,"topic":null}`, doc{}},
 		} {
 			got := g.OK("POST", path, `{"metadata":`+c.sent+`}`, settingsHeader, owner).Body()["metadata"]
 			require.Equal(t, testnode.With(c.want, doc{"user": "Zoë", "org": 7.0}), got, c.sent)
 		}
-		require.Equal(t, doc{"a": "b"}, g.OK("POST", path, `{"metadata":{"a":"b"}}`).Body()["metadata"], "without the header")
+		require.Equal(t, doc{"user": "bob", "org": 7.0}, g.OK("POST", path, `{"metadata":{"user":"bob"}}`).Body()["metadata"], "without the header")
 	})
 }
 

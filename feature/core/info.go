@@ -28,9 +28,7 @@ type Info struct {
 		Strategy string `json:"strategy"`
 	} `json:"policy"`
 
-	MetadataVersion uint64 `json:"-"`
-	// HasMetadataVersion is false until all nodes know that precondition.
-	HasMetadataVersion bool `json:"-"`
+	MetadataVersion uint64 `json:"metadata_version"`
 	// Incarnation needs WithIncarnation, and is empty if the leader is too old to name it.
 	Incarnation string `json:"incarnation"`
 	// Edits needs WithEdits, and is nil if the context has none.
@@ -48,8 +46,7 @@ func (i *Info) HasMark(name string) bool { return jsonscan.ParseFields(i.Metadat
 func parseInfo(body []byte, err error) (*Info, error) {
 	type described struct {
 		Info
-		MetadataVersion *uint64         `json:"metadata_version"`
-		Edits           json.RawMessage `json:"edits"`
+		Edits json.RawMessage `json:"edits"`
 	}
 	d, err := decode[described](body, err)
 	if err != nil {
@@ -57,10 +54,6 @@ func parseInfo(body []byte, err error) (*Info, error) {
 	}
 	info := &d.Info
 	info.JSON = body
-	if d.MetadataVersion != nil {
-		info.MetadataVersion = *d.MetadataVersion
-		info.HasMetadataVersion = true
-	}
 	if d.Edits != nil {
 		info.Edits, err = state.ParseEdits(d.Edits)
 	}

@@ -39,8 +39,7 @@ type Request struct {
 	// Through or ThroughSeq names the newest message to copy. Without them, all are copied.
 	Through    string
 	ThroughSeq uint64
-	Metadata   []byte // a JSON object that replaces the source's; nil keeps it
-	Merge      []byte // a JSON object that is merged into the metadata; a null removes a field
+	Metadata   []byte // a JSON object that is merged into the source's, or nil; a null removes a field
 }
 
 // Jobs are the forks in flight on a node.
@@ -103,7 +102,7 @@ func conflict(message string) error {
 
 // Start begins a fork that acts through store, or returns the job of an equal request.
 func (j *Jobs) Start(store core.Store, source string, want Request) (*Job, error) {
-	if hasForkMembers(want.Metadata) || hasForkMembers(want.Merge) {
+	if hasForkMembers(want.Metadata) {
 		return nil, feature.Reject(http.StatusBadRequest, "invalid_metadata", `the server sets the fields "`+
 			core.ForkedFrom+`", "`+core.ForkedThrough+`" and "`+core.ForkCopying+`" in a fork's metadata; omit them`)
 	}

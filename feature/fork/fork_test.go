@@ -38,7 +38,7 @@ func TestForkCopiesTheLiveView(t *testing.T) {
 
 		c.fork("chat", `{"id":"moved","through_seq":7,"metadata":{"b":1}}`)
 		require.Equal(t, all[:1], c.said("moved"), "the message that took an older one's place stands there")
-		require.Contains(t, c.Want(200, "GET", "/v1/contexts/moved", ""), `"metadata":{"b":1,"forked_from":"chat","forked_through_seq":2}`)
+		require.Contains(t, c.Want(200, "GET", "/v1/contexts/moved", ""), `"metadata":{"user":"u1","b":1,"forked_from":"chat","forked_through_seq":2}`)
 		c.fork("chat", `{"id":"all"}`)
 		require.Equal(t, all, c.said("all"))
 		require.Contains(t, c.Want(200, "GET", "/v1/contexts?metadata[forked_from]=chat&order=id", ""), `{"id":"all"`)
@@ -121,9 +121,10 @@ func TestForkMergesMetadata(t *testing.T) {
 	testnode.WithNode(t, nil, func(t *testing.T, node *testnode.Cluster) {
 		g := newChat(node)
 		g.Want(201, "PUT", "/v1/contexts/c", `{"metadata":{"user":"u7","title":"a","old":1}}`)
-		require.Contains(t, g.fork("c", `{"id":"d","merge_metadata":{"title":"x","title":"b","old":null}}`),
+		require.Contains(t, g.fork("c", `{"id":"d","metadata":{"title":"x","title":"b","old":null}}`),
 			`"metadata":{"user":"u7","title":"b","forked_from":"c",`)
-		require.Contains(t, g.fork("c", `{"id":"e","merge_metadata":{"b":2},"metadata":{"a":1}}`), `"metadata":{"a":1,"b":2,"forked_from":"c",`)
+		require.Contains(t, g.fork("c", `{"id":"e","merge_metadata":{"b":2,"old":null},"metadata":{"title":null,"b":1}}`),
+			`"metadata":{"user":"u7","b":2,"forked_from":"c",`)
 		g.Rejected(400, "invalid_metadata", "POST", "/v1/contexts/c/fork", `{"id":"f","merge_metadata":true}`)
 		g.Rejected(400, "invalid_metadata", "POST", "/v1/contexts/c/fork", `{"id":"f","merge_metadata":{"forked_from":"x"}}`)
 	})

@@ -87,11 +87,7 @@ func (c *copier) hash(source string) string {
 
 // create makes the copy, without messages.
 func (c *copier) create() (*copied, error) {
-	metadata := []byte(c.described.Metadata)
-	if c.want.Metadata != nil {
-		metadata = c.want.Metadata
-	}
-	settings := c.described.Settings.With("metadata", c.appendMetadata(nil, metadata))
+	settings := c.described.Settings.With("metadata", c.appendMetadata(nil, c.described.Metadata))
 	origin := core.Origin{DefaultBudget: true, Copies: cmp.Or(c.described.Defaults, store.CopiesEarlier)}
 	// If it exists, another node has begun the same copy, or another client has taken the id.
 	if err := c.fork.Ensure(c.jobs.ctx, core.Settings{Fields: settings, Origin: origin}); err != nil {
@@ -122,7 +118,7 @@ func hasForkMembers(metadata []byte) bool {
 func (c *copier) appendMetadata(dst, metadata []byte) []byte {
 	add := func(name, value []byte) { dst = append(append(append(append(dst, name...), ':'), value...), ',') }
 	merged := map[string][]byte{} // the last value of a name counts
-	for m := jsonscan.Object(c.want.Merge, 0); c.want.Merge != nil && m.Next(); {
+	for m := jsonscan.Object(c.want.Metadata, 0); c.want.Metadata != nil && m.Next(); {
 		merged[string(jsonscan.Text(nil, m.Key()))] = m.Value()
 	}
 	dst = append(dst, '{')
@@ -131,7 +127,7 @@ func (c *copier) appendMetadata(dst, metadata []byte) []byte {
 			add(m.Key(), m.Value())
 		}
 	}
-	for m := jsonscan.Object(c.want.Merge, 0); c.want.Merge != nil && m.Next(); {
+	for m := jsonscan.Object(c.want.Metadata, 0); c.want.Metadata != nil && m.Next(); {
 		name := string(jsonscan.Text(nil, m.Key()))
 		if value := merged[name]; value != nil && string(value) != "null" {
 			add(m.Key(), value)

@@ -88,6 +88,29 @@ func TestANewContextGetsTheOwner(t *testing.T) {
 	})
 }
 
+func TestAnOverruledValueIsNamed(t *testing.T) {
+	const settingsHeader = "X-Fastpaca-Settings"
+	withNodes(t, 1, nil, func(g rig) {
+		g.seed("ann", "chat")
+		f := func(want, request, body string, headers ...string) {
+			t.Helper()
+			got := g.as("ann", request, body, headers...)
+			require.Equal(t, 2, got.Status/100, got.Text)
+			require.Equal(t, want, got.Header.Get("X-Fastpaca-Ignored"), "%s %s", request, body)
+			require.Equal(t, "ann", got.Fields().Object("metadata").Text("user"))
+		}
+		f("metadata.user, merge_metadata.org", "POST /v1/contexts/chat/fork", `{"id":"a","metadata":{"user":"bob"},"merge_metadata":{"org":null}}`)
+		f("", "POST /v1/contexts/chat/fork", `{"id":"b","metadata":{"user":"ann","org":"7","title":"T"}}`)
+		for _, request := range []string{"POST /v1/conversations", "POST /v1/conversations/chat"} {
+			f("metadata.user", request, `{"metadata":{"user":"bob"}}`)
+			f("metadata.user", request, `{"metadata":{}}`, settingsHeader, `{"metadata":{"user":"bob"}}`)
+			f("", request, `{"metadata":{"user":"ann","title":"T"}}`, settingsHeader, `{"metadata":{"org":7}}`)
+		}
+		f("metadata.team", "POST /v1/conversations", `{"metadata":{"team":"b"}}`, settingsHeader, `{"owner":{"team":"a"}}`)
+		f("metadata.team", "POST /v1/conversations", ``, settingsHeader, `{"owner":{"team":"a"},"metadata":{"team":"b"}}`)
+	})
+}
+
 func TestARejectedRequestCreatesNothing(t *testing.T) {
 	withNodes(t, 1, nil, func(g rig) {
 		const path = "/v1/contexts/chat"

@@ -2,6 +2,7 @@ package body
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
@@ -12,13 +13,13 @@ type Fork struct {
 	// The newest message that is copied: its id, or its seq. Without them all are.
 	Through    string
 	ThroughSeq uint64
-	Metadata   []byte // a JSON object in place of the source's; nil: that one
-	Merge      []byte // a JSON object that is merged into the metadata
+	Metadata   []byte // a JSON object that is merged into the source's, or nil
 }
 
 // ParseFork parses the body of POST fork.
 func (p *Parser) ParseFork(body []byte) (f Fork, _ error) {
 	p.begin(body)
+	var metadata, merge []byte
 	seen, err := p.members(InvalidContextConfig, func(name member, m *jsonscan.Members) *Error {
 		switch name {
 		case memberID:
@@ -33,9 +34,9 @@ func (p *Parser) ParseFork(body []byte) (f Fork, _ error) {
 				return refuse(InvalidMetadata, `field "`+name.String()+`" must be an object`)
 			}
 			if name == memberMetadata {
-				f.Metadata = bytes.Clone(v)
+				metadata = v
 			} else {
-				f.Merge = bytes.Clone(v)
+				merge = v
 			}
 		}
 		return nil
@@ -47,7 +48,21 @@ func (p *Parser) ParseFork(body []byte) (f Fork, _ error) {
 	case seen.has(memberThrough) && seen.has(memberThroughSeq):
 		err = refuse(InvalidContextConfig, `send either "through", the id of the last message to copy, or "through_seq", its seq`)
 	}
+	if err == nil {
+		f.Metadata = joinObjects(metadata, merge)
+	}
 	return f, p.preferSyntax(err)
+}
+
+// joinObjects returns a new object with the fields of a, and then those of b. Either may be nil.
+func joinObjects(a, b []byte) []byte {
+	switch {
+	case jsonscan.IsEmpty(b):
+		return bytes.Clone(a)
+	case jsonscan.IsEmpty(a):
+		return bytes.Clone(b)
+	}
+	return slices.Concat(a[:len(a)-1], []byte{','}, b[1:])
 }
 
 // name reads the string that m stands at, which may not be empty.

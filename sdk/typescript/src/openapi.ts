@@ -374,8 +374,9 @@ export interface components {
              * @description The seq of the last message to copy, instead of through.
              */
             through_seq?: number;
-            metadata?: components["schemas"]["Metadata"];
             /** @description Merged into the copy's metadata as by PATCH; null removes a field. */
+            metadata?: components["schemas"]["Metadata"];
+            /** @description Another name for metadata. */
             merge_metadata?: components["schemas"]["Metadata"];
         };
         AppendOne: {
@@ -1080,9 +1081,9 @@ export interface components {
             }[] | null;
         };
         ConversationUpdate: {
-            /** @description At most 16 pairs. */
+            /** @description At most 16 new values, which are merged into the metadata; null removes a field. */
             metadata: {
-                [key: string]: string;
+                [key: string]: string | null;
             } | null;
         };
         ConversationDeleted: {
