@@ -18,7 +18,7 @@ type Caller struct {
 	// Delegate is nil except for a token with the scope generate, on a route that Generates. It checks
 	// that the token is for a context, and returns a store that may write to it and its forks. With
 	// create, a token for some metadata first gets a context with them.
-	Delegate func(id string, create bool) (core.Store, error)
+	Delegate func(id string, create *core.Origin) (core.Store, error)
 	// TokenMetadata is the metadata of such a token, or nil. A context that it creates must get them.
 	TokenMetadata map[string]any
 	// Charge counts the request as so many further ones against the caller's limits. A handler's calls
@@ -35,5 +35,5 @@ func (c *Caller) StoreFor(id string) (core.Store, error) {
 	if c.Delegate == nil {
 		return c.Store, nil
 	}
-	return c.Delegate(id, false)
+	return c.Delegate(id, nil)
 }

@@ -52,6 +52,8 @@ type Origin struct {
 	// Copies is the field "defaults" of the context that they are a copy of: see state.Config.ExportedDefaults.
 	// It is CopiesEarlier if that context lacks the field.
 	Copies string
+	// History says that they are those of a write with earlier messages of its chat: see purged_id.go.
+	History bool
 }
 
 // CopiesEarlier is a value of Origin.Copies.

@@ -50,8 +50,8 @@ func TestNewContextGetsTheEstimatorOfItsModel(t *testing.T) {
 		store := coretest.Script(l.serve).Store()
 		caller := &feature.Caller{Store: store}
 		if way == "for a token" {
-			caller.Delegate = func(_ string, create bool) (core.Store, error) {
-				if !create {
+			caller.Delegate = func(_ string, create *core.Origin) (core.Store, error) {
+				if create == nil {
 					return core.Store{}, feature.Reject(http.StatusNotFound, client.ErrNotFound, "no such context")
 				}
 				return store, nil
@@ -64,7 +64,7 @@ func TestNewContextGetsTheEstimatorOfItsModel(t *testing.T) {
 			r.caller.Settings = jsonscan.Fields{{"ttl_seconds", []byte("60")}}
 		}
 		g := &gateway{}
-		_, err := g.storeFor(r, "c", true)
+		_, err := g.storeFor(r, "c", &turn.Request{})
 		require.NoError(t, err, way)
 		x, err := g.begin(r, store, "c", turn.Request{Input: [][]byte{[]byte(`{"role":"user","content":"a"}`)}})
 		require.NoError(t, err, way)

@@ -64,7 +64,10 @@ func (a *resendingAgent) changes() []func() {
 		func() { a.exchanges = slices.Delete(a.exchanges, 2, 6) },
 		func() { testnode.OneOf(a.rng, a.exchanges...)[0] = user(a.text() + testnode.Words(2000)) },
 		func() { a.purgeSeq(a.id, testnode.OneOf(a.rng, a.Live(a.id)...)["seq"]) },
-		func() { a.OK("POST", contextPath(a.id)+"/purge", nil) },
+		func() {
+			a.OK("POST", contextPath(a.id)+"/purge", nil)
+			a.OK("PUT", contextPath(a.id), doc{})
+		},
 		func() { a.OK("PUT", contextPath(a.id), doc{"token_estimator": "chars:2"}) },
 		func() {
 			a.OK("POST", contextPath(a.id)+"/fork", doc{"id": a.id + "-copy"})

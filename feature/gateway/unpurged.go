@@ -65,7 +65,7 @@ func isInputError(err error) bool {
 
 // hasEdits reports whether a context that compareHistory reads has edits. Every purge of a message leaves one.
 func (g *gateway) hasEdits(r *request, id string) (bool, error) {
-	store, err := g.storeFor(r, id, false)
+	store, err := g.storeFor(r, id, nil)
 	if err != nil {
 		return false, err
 	}
@@ -89,7 +89,7 @@ func (g *gateway) compareHistory(r *request, id string) (*pendingTurn, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := g.storeFor(r, id, false)
+	store, err := g.storeFor(r, id, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -103,8 +103,8 @@ func (g rig) seed(user, id string) {
 	message := func(id, role string) string {
 		return `{"id":"` + id + `","role":"` + role + `","parts":[{"type":"text","text":"the ` + secret + `"}]}`
 	}
-	g.OK("POST", path+"/messages?create=true", `{"messages":[`+message("m1", "user")+`,`+message("m2", "assistant")+`,`+message("m3", "user")+`],`+
-		`"context":{"metadata":{"user":"`+user+`","org":7,"title":"`+secret+`"}}}`)
+	g.OK("PUT", path, `{"metadata":{"user":"`+user+`","org":7,"title":"`+secret+`"}}`) // the id may have been purged
+	g.OK("POST", path+"/messages", `{"messages":[`+message("m1", "user")+`,`+message("m2", "assistant")+`,`+message("m3", "user")+`]}`)
 	g.OK("POST", path+"/summaries", `{"through_seq":1,"messages":[`+message("s", "user")+`]}`)
 	g.OK("POST", path+"/drafts/d", `{"offset":0,"chunks":[{"type":"text-delta","id":"t","delta":"`+secret+`"}]}`)
 }

@@ -16,6 +16,7 @@ import (
 //	owner:     a Match                              owner_clause.go
 //	log only:  count u32                            log_only.go
 //	print key: key [32]                             purged_prints.go
+//	history:   nothing                              history_clause.go
 type clauseTag uint8
 
 const (
@@ -24,6 +25,7 @@ const (
 	clauseOwner     clauseTag = 3
 	clauseLogOnly   clauseTag = 4
 	clausePrintKey  clauseTag = 5
+	clauseHistory   clauseTag = 6
 )
 
 // clauseEndSize is the size of what follows the value of a clause.
@@ -103,6 +105,8 @@ func (c *command) decodeClause(tag clauseTag, value []byte) error {
 	case clausePrintKey:
 		c.clauses.printKey = value
 		valid = c.kind == kindPurgeMessages && len(value) == len(PrintKey{})
+	case clauseHistory:
+		valid = (c.kind == kindPut || c.kind == kindAppend) && len(value) == 0
 	default:
 		return errFlags
 	}

@@ -46,6 +46,7 @@ func commandsOfVersion9() map[string][]byte {
 		"estimator": LearnWith(appendOf(aQuestion), "auto:gemini"),
 		"owner":     RequireOwner(EncodeDelete(nil, talkID), ownerAnn()),
 		"log only":  KeepInLogOnly(appendOf(aQuestion), 1),
+		"history":   MarkHistory(appendOf(aQuestion)),
 		"print key": WithPrintKey(purgeWithPrints(1), &PrintKey{1}),
 	}
 }

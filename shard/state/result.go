@@ -42,6 +42,7 @@ const (
 	ConflictEditsFull                  // the history has as many edits as it may have
 
 	ConflictSummaryLate // a summary covers messages that were removed or purged
+	ConflictPurged      // a command with MarkHistory would create a purged id
 )
 
 var codeNames = [...]string{

@@ -1,0 +1,36 @@
+package turn
+
+import "github.com/fastpaca/context-store/internal/message"
+
+// HasHistory reports whether the request continues a chat instead of beginning one: it has a compaction, or
+// input after a reply to a question. Unlike in a write, a tool's result counts as such input, since the call
+// is the reply of an earlier turn. A greeting has no question before it, and a prefill no input after it.
+func (r *Request) HasHistory() bool {
+	var f fingerprinter
+	asked, replied := false, false
+	for _, json := range r.Input {
+		print := f.of(json)
+		switch {
+		case !print.IsErased() && f.m.Has(message.KindCompaction):
+			return true
+		case print.IsBlank():
+		case print.reply:
+			replied = asked
+		case replied:
+			return true
+		default:
+			asked = true
+		}
+	}
+	return false
+}
+
+// checkPurgedID rejects a turn that would store a purged chat again, before the model reads it.
+func (t *planner) checkPurgedID() error {
+	creates := t.op.View.Ext == nil && !t.ReadOnly
+	// A linked context belongs to a chat that exists, and the turn that has the lock is about to create this one.
+	if !creates || t.Thread >= Linked || t.out.Busy || !t.HasHistory() {
+		return nil
+	}
+	return t.op.CheckNotPurged()
+}
