@@ -91,26 +91,26 @@ func TestWindowGuidePromises(t *testing.T) {
 		return len(window.Messages)
 	}
 
-	// The defaults keep only 200 messages once the window exceeds 70% of 8,000 tokens.
-	fill("below", 301, 18)
-	require.Equal(t, 301, kept("below"))
-	fill("above", 301, 20)
-	require.Equal(t, 200, kept("above"))
+	// The defaults keep everything up to 100,000 tokens, and then drop to about 70%.
+	fill("plain", 400, 250)
+	require.Equal(t, 400, kept("plain"))
+	fill("plain", 1, 250)
+	require.InDelta(t, 70_000, 250*kept("plain"), 1000)
 
-	// The guide's first command keeps everything up to the budget, and then drops to about 70%.
+	// The guide's first command does the same at its budget.
 	p.run(func(b pageBlock) bool {
 		return strings.HasPrefix(b.text, "curl -X PUT localhost:4000/v1/contexts/chat-1 ")
 	})
-	fill("chat-1", 400, 250)
-	require.Equal(t, 400, kept("chat-1"))
+	fill("chat-1", 128, 250)
+	require.Equal(t, 128, kept("chat-1"))
 	fill("chat-1", 1, 250)
-	require.InDelta(t, 70_000, 250*kept("chat-1"), 1000)
+	require.InDelta(t, 22_400, 250*kept("chat-1"), 1000)
 
 	// A larger budget brings the older messages back, also if they then fill over 70% of it.
-	put("raised", `{"policy":"budget"}`)
+	put("raised", `{"token_budget":8000}`)
 	fill("raised", 301, 274)
 	require.Less(t, kept("raised"), 30)
-	put("raised", `{"token_budget":100000,"policy":"budget"}`)
+	put("raised", `{"token_budget":100000}`)
 	require.Equal(t, 301, kept("raised"))
 }
 
