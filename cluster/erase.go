@@ -18,7 +18,7 @@ const erasedAnswer = 2 + 8
 // serveErased answers KindErased.
 func (n *Node) serveErased(dst []byte) []byte {
 	m := n.member.Load()
-	if m == nil {
+	if m == nil || len(n.rescueFolders()) > 0 {
 		return dst
 	}
 	for g := range uint32(place.Shards) {

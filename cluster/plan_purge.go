@@ -6,7 +6,7 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// LostPurge is a purge within a context that a promotion repeats.
+// LostPurge is a purge within a context that a promotion or a restore repeats.
 type LostPurge struct {
 	Key      [16]byte // edit.Purge.Key; zero: unknown
 	PurgedMs int64

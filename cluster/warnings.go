@@ -12,7 +12,7 @@ import (
 
 // Warnings returns the warnings of this node.
 func (n *Node) Warnings() []string {
-	var warnings []string
+	warnings := n.rescueWarnings()
 	var stats peer.Stats
 	n.transport.Stats(&stats)
 	for _, p := range stats.Peers {

@@ -217,6 +217,11 @@ func (n *Node) FencedMs(shard uint32) int64 {
 	return 0
 }
 
+// MessagePurges is state.Reader.MessagePurges on this node's replica.
+func (n *Node) MessagePurges(id string) []state.MessageErasure {
+	return n.groups[state.Of([]byte(id))].live.Load().MessagePurges([]byte(id))
+}
+
 // LastPurge is state.Reader.LastPurge on this node's replica.
 func (n *Node) LastPurge(id string) state.Erasure {
 	return n.groups[state.Of([]byte(id))].live.Load().LastPurge([]byte(id))

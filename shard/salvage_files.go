@@ -222,6 +222,12 @@ func FinishSalvage(dir string) (kept string, err error) {
 	return kept, errors.Join(moveDurably(old, kept), os.Remove(next))
 }
 
+// RescueFolders returns the names of the folders in a data directory that have the files from before a salvage.
+func RescueFolders(dir string) []string {
+	names, _ := fs.Glob(os.DirFS(dir), salvageOld+"*") // the pattern is valid
+	return names
+}
+
 // moveDurably renames from, if it exists.
 func moveDurably(from, to string) error {
 	if err := os.Rename(from, to); errors.Is(err, fs.ErrNotExist) {

@@ -47,6 +47,8 @@ type contextLoad struct {
 	store   Transport
 	entry   *entry
 	fields  *state.Portable
+	born    uint64 // in the backup
+	purges  []cluster.LostPurge
 	rules   uint32 // of the backup
 	load    state.Load
 	inStore bool   // Archived can be used
@@ -67,6 +69,9 @@ func (c *contextLoad) open(ctx context.Context, e *entry) (err error) {
 	}
 	c.load = state.Load{ID: c.As, Marker: fmt.Appendf(nil, `{%q:"%x"}`, state.LoadField, c.entry.Stamp)}
 	c.fields, err = c.packs.portable(ctx, c.entry)
+	if err == nil {
+		c.born, err = c.fields.Born()
+	}
 	return err
 }
 
@@ -93,6 +98,15 @@ func (c *contextLoad) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.learnPurges(&source)
+	if c.Replace {
+		// An interrupted replacement has purged the context, and left what it knew in the staged copy.
+		staged, err := c.lookup(ctx, stagingID(c.As))
+		if err != nil {
+			return err
+		}
+		c.learnPurges(&staged)
+	}
 	absent := c.entry.totals().ArchiveOnly
 	c.inStore = c.As != c.ID && source.Exists && source.CreatedMs == c.entry.CreatedMs && c.Archived != nil
 	taken := target.Exists && string(target.Metadata) != string(c.load.Marker)
@@ -101,6 +115,13 @@ func (c *contextLoad) restore(ctx context.Context) error {
 		// The unfinished load of another backup has the same creation time.
 		isLoading := state.IsLoading(target.Deleted, target.Metadata)
 		c.present = target.CreatedMs == c.entry.CreatedMs && target.Last >= c.entry.Last && !isLoading
+		if c.present && target.Born != c.born {
+			// An earlier run may have stopped just after its load.
+			if err := c.repeatPurges(ctx); err != nil {
+				c.present = false
+				return err
+			}
+		}
 		return c.takenError()
 	case absent > 0 && !c.inStore && !c.AllowMissing:
 		return fmt.Errorf("%d messages of %q were only in the archive when the backup was made. If the store still has the context, "+
@@ -134,6 +155,9 @@ func (c *contextLoad) run(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		_, err = c.step(ctx, &request{Op: opFinish}, c.fields.Fields)
+	}
+	if err == nil {
+		err = c.repeatPurges(ctx)
 	}
 	return err
 }

@@ -31,7 +31,7 @@
 //	context.go     into a running store       prune.go    retention
 //	series.go      which backup to build on   corrupt.go  what a corrupt object costs
 //	replace.go     in place of a live context stale.go    contexts that are corrupt in the store
-//	memory.go      how many shards at a time
+//	memory.go      how many shards at a time  purged_packs.go, repeat_purges.go  purged text
 //
 // # Restores
 //

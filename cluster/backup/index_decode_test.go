@@ -17,7 +17,8 @@ func sampleIndex() index {
 	full := &entry{
 		ID: "a<b>&\"\\\u2028é😀\"entries\":[", Place: math.MaxUint32, Stamp: most, CreatedMs: math.MaxInt64, Key: most - 1,
 		First: most - 2, Last: most - 3, Archived: most - 4, Fields: f,
-		Runs: []*run{{frame: f, From: 1, To: most, Sum: math.MaxUint32}, {frame: frame{Pack: "0b"}}},
+		Runs:    []*run{{frame: f, From: 1, To: most, Sum: math.MaxUint32}, {frame: frame{Pack: "0b"}}},
+		Earlier: []string{"0a", "0d"},
 	}
 	return index{
 		Parent: "0c", Removed: []uint32{0, math.MaxUint32}, Entries: []*entry{full, {ID: "empty"}},

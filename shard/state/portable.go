@@ -75,6 +75,16 @@ func (p *Portable) LiveFrom() uint64 {
 	return binary.LittleEndian.Uint64(p.Fields[fieldLiveFrom:])
 }
 
+// Born returns the Ext.Born of the context.
+func (p *Portable) Born() (uint64, error) {
+	d := stateDecoder{c: &chunkReader{raw: portableRecord(p.ID, p.Fields), done: true}}
+	ctx := d.contextWith(headerOnly)
+	if d.err != nil {
+		return 0, fmt.Errorf("context %q is malformed: %w", p.ID, d.err)
+	}
+	return ctx.log.Ext().Born, nil
+}
+
 // CompleteNewest gives details to the newest message of p, which is outside the window and has left
 // memory. Its version is unknown. That of the context is never too early, so no cursor skips it.
 func (p *Portable) CompleteNewest(m *ring.Stored) {
@@ -140,11 +150,15 @@ func ParseRun(b []byte) (msgs []ring.Stored, err error) {
 	return msgs, nil
 }
 
+// portableRecord returns a context as a snapshot has it, without encoded pages.
+func portableRecord(id string, fields []byte) []byte {
+	b := binary.LittleEndian.AppendUint16(make([]byte, 0, 2+len(id)+len(fields)+4), uint16(len(id)))
+	return binary.LittleEndian.AppendUint32(append(append(b, id...), fields...), 0)
+}
+
 // decodeContext builds and validates a context from its fields and pages.
 func decodeContext(shared *sharing, id string, fields []byte, pages iter.Seq[ring.PageImage]) (*Context, error) {
-	b := binary.LittleEndian.AppendUint16(make([]byte, 0, 2+len(id)+len(fields)+4), uint16(len(id)))
-	b = binary.LittleEndian.AppendUint32(append(append(b, id...), fields...), 0) // no encoded pages
-	d := stateDecoder{c: &chunkReader{raw: b, done: true}, sharing: *shared, images: pages}
+	d := stateDecoder{c: &chunkReader{raw: portableRecord(id, fields), done: true}, sharing: *shared, images: pages}
 	ctx := d.context()
 	if d.err == nil && len(d.c.raw) > 0 {
 		d.fail("bytes follow its end")

@@ -40,5 +40,8 @@ func TestPurgeByFilterReachesTheArchive(t *testing.T) {
 		restored := restoreAndStart(t, repo, a.env)
 		require.True(t, restored.exists("a1"))
 		restored.call("GET", "/v1/purges/"+receipt.ID, "", 404)
+		// Its promotion could adopt further chats of the user.
+		require.Contains(t, string(restored.call("POST", "/v1/purges", `{"metadata":{"user":"bob"}}`, 409)), "after fastpaca promote")
+		restored.call("POST", "/v1/purges", `{"metadata":{"user":"bob"},"dry_run":true}`, 200)
 	})
 }

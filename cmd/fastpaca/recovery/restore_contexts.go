@@ -143,5 +143,5 @@ func concernsOneContext(err error) bool {
 }
 
 func (c *command) warnOfErasures(m *backup.Manifest) {
-	fmt.Fprintf(c.stderr, "warning: erased text may be back; repeat the erasures that users have requested since backup %s\n", m.ID)
+	fmt.Fprintf(c.stderr, "warning: purged conversations are back; repeat the erasures of conversations that users have requested since backup %s\n", m.ID)
 }
