@@ -8,6 +8,7 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/httpdtest"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/storetest"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -41,6 +42,43 @@ func TestPurgeStoresPrintsOnlyForTheGateway(t *testing.T) {
 			if c.prints > 0 {
 				stored, _ := turn.NewSealer(c.secret).Open(&view.Ext.PrintOf(1).Sealed)
 				require.Equal(t, turn.Fingerprint([]byte(question)), stored)
+			}
+		})
+	}
+}
+
+func TestAContextKeepsTheKeyOfItsPrints(t *testing.T) {
+	const (
+		question = `{"role":"user","content":"My PIN is 1234."}`
+		reply    = `{"role":"assistant","content":"Noted.","metadata":{"fastpaca_turn":{"seq":2,"sent":[[1,1]]}}}`
+	)
+	for name, c := range map[string]struct {
+		rules                 uint32
+		keyInContext, wantKey bool
+	}{
+		"no lasting secret": {state.RulesDefaults, true, true},
+		"a cluster secret":  {state.RulesDefaults, false, false},
+		"during an upgrade": {state.RulesParts, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memory, sealer := storetest.NewOldMemory(), turn.NewSealer("a secret")
+			memory.Raise(c.rules)
+			sealer.KeyInContext = c.keyInContext
+			chat := httpdtest.NewChat(t, httpdtest.WithStore(memory), func(cfg *httpd.Config) { cfg.Sealer = sealer })
+			chat.Post("/messages", `{"messages":[`+question+`,`+reply+`]}`, 201)
+			chat.Post("/messages/purge?seq=1", "", 202)
+			chat.Post("/messages/purge?seq=2", "", 202)
+
+			var view state.View
+			require.Equal(t, state.CodeOK, memory.Read([]byte("chat"), &view))
+			require.Equal(t, c.wantKey, view.Ext.PrintKey != nil)
+			if c.wantKey {
+				sealer = turn.NewSealer(string(view.Ext.PrintKey[:]))
+			}
+			require.Len(t, view.Ext.Prints, 2)
+			for _, print := range view.Ext.Prints {
+				stored, _ := sealer.Open(&print.Sealed)
+				require.False(t, stored.IsBlank())
 			}
 		})
 	}

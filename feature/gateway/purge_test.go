@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -239,23 +238,4 @@ func (g *rig) purge(id string, messages []doc, text string) (purged int) {
 		}
 	}
 	return purged
-}
-
-func TestPurgeWithoutASecretWarns(t *testing.T) {
-	keyless := map[string]string{
-		"FASTPACA_CLUSTER_SECRET": "", "FASTPACA_API_KEY": "", "FASTPACA_TOKEN_SECRET": "",
-		"FASTPACA_OPENAI_API_KEY": "", "FASTPACA_ANTHROPIC_API_KEY": "",
-	}
-	for warnings, settings := range []map[string]string{nil, keyless} {
-		withNodes(t, 1, settings, func(t *testing.T, g *rig) {
-			recorded := testnode.With(assistant("Reply"), doc{"metadata": doc{"fastpaca_turn": doc{"seq": 2, "sent": [][]int{{1, 1}}}}})
-			for id, reply := range map[string]doc{"chat": recorded, "other": assistant("Reply")} {
-				g.OK("PUT", contextPath(id), doc{})
-				g.OK("POST", contextPath(id)+"/messages", doc{"messages": []doc{user("secret"), reply}})
-				g.purgeSeq(id, 1)
-			}
-			time.Sleep(time.Second) // the log is written in the background
-			require.Equal(t, warnings, strings.Count(g.server.Log(), "purge_without_secret"))
-		})
-	}
 }

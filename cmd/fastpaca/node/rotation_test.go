@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"crypto/tls"
 	"maps"
 	"net/http"
@@ -142,11 +143,12 @@ func TestPurgesOutlastAChangeOfKeys(t *testing.T) {
 			c.Rig.OK("POST", "/v1/contexts/chat/messages/purge?seq=3", nil)
 			require.NoError(t, c.Stop())
 			c.Start(testnode.Settings(c.ProviderURL, after))
+			c.Rig.Key = cmp.Or(after["FASTPACA_API_KEY"], c.Rig.Key)
 
 			send(testnode.User("Summary: a greeting."), testnode.User(pin), testnode.User("Next."))
 			if recognized {
 				require.NotContains(t, c.Rig.Last().Texts(), pin, "%v, then %v", before, after)
-				require.NotContains(t, c.Rig.History("chat"), pin)
+				require.NotContains(t, c.Rig.OK("GET", "/v1/contexts/chat/messages", nil).Text, `"`+pin+`"`)
 				require.NotContains(t, c.Log(), "purge_fingerprint_unreadable")
 				return
 			}
@@ -156,8 +158,16 @@ func TestPurgesOutlastAChangeOfKeys(t *testing.T) {
 	}
 	old := variables{secretVar: oldSecret}
 	rotating := variables{secretVar: newSecret, previousVar: oldSecret}
-	f(variables{secretVar: ""}, variables{secretVar: newSecret}, true) // under the API key
-	f(withoutKeys, nil, true)                                          // under the provider's key
+	// Neither the API key nor a provider's key is a secret of the cluster's own.
+	newKeys := variables{
+		secretVar: "", "FASTPACA_API_KEY": "the-next-key-of-the-store",
+		"FASTPACA_OPENAI_API_KEY": testnode.UpstreamKey + "2", "FASTPACA_ANTHROPIC_API_KEY": testnode.UpstreamKey + "2",
+	}
+	f(withoutKeys, newKeys, true)
+	f(variables{secretVar: ""}, newKeys, true)
+	f(variables{secretVar: testnode.AdminKey}, newKeys, true)
+	f(variables{secretVar: newSecret, previousVar: testnode.AdminKey}, newKeys, true)
+	f(variables{secretVar: ""}, variables{secretVar: newSecret}, true)
 	f(old, rotating, true)
 	f(rotating, old, true) // the next leader has not restarted yet
 	f(old, variables{secretVar: newSecret, retiredVar: "first\n" + oldSecret}, true)

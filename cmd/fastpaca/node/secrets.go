@@ -62,12 +62,15 @@ func (s *settings) refusePrevious() error {
 // all that may have encrypted earlier ones.
 func (s *settings) choosePrintSecrets() {
 	openAI, anthropic := s.upstreams.openAIConfig.APIKey, s.upstreams.anthropicConfig.APIKey
-	s.printSecret = cmp.Or(s.clusterSecret, openAI, anthropic)
-	s.earlierPrintSecrets = slices.Concat([]string{s.clusterSecret, s.apiKey, openAI, anthropic}, s.retiredSecrets)
+	shared := s.clusterSecret
 	if s.previousSecret != nil {
 		// A node that has not restarted yet may become the leader, and lacks the new secret.
-		s.printSecret = cmp.Or(*s.previousSecret, openAI, anthropic, s.clusterSecret)
+		shared = *s.previousSecret
 	}
+	s.earlierPrintSecrets = slices.Concat([]string{s.clusterSecret, s.apiKey, openAI, anthropic}, s.retiredSecrets)
+	s.printKeyInContext = shared == "" || shared == s.apiKey
+	// Fallback for 0.12: until a context can keep a key, the API key or a provider's key stands in.
+	s.printSecret = cmp.Or(shared, openAI, anthropic, s.clusterSecret)
 }
 
 // secretWarnings tells of an unfinished rotation, and of a secret that was dropped too early.
@@ -82,6 +85,7 @@ type secretWarnings struct {
 // newSealer returns the sealer of fingerprints, which reports to w.
 func (w *secretWarnings) newSealer(cfg *settings) *turn.Sealer {
 	sealer := turn.NewSealer(cfg.printSecret, cfg.earlierPrintSecrets...)
+	sealer.KeyInContext = cfg.printKeyInContext
 	sealer.Unreadable = w.noteUnreadable
 	return sealer
 }
