@@ -77,6 +77,10 @@ func (l *clients) judge(ctx context.Context, n *nemesis, subs []*subscriber, per
 	sample, silence := named("porcupine, on samples"), named("availability")
 	l.old.judge(named("exactly once: a write under a key, sent again much later, gets its first answer"))
 	l.judgeLives(named("contexts made, edited, listed, copied, deleted and purged: linearizable, by porcupine"))
+	owners := named("chats that are transferred, and ids that are reused: only the owner writes, by porcupine")
+	for id, ops := range l.owned {
+		check.Owners(owners, id, ops)
+	}
 	if err := l.judgeChats(ctx, named, n.patience); err != nil {
 		return vs, err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -46,6 +47,7 @@ func (l *clients) ids() (ids []string) {
 			ids = append(ids, lifeID(place, age))
 		}
 	}
+	ids = slices.AppendSeq(ids, maps.Keys(l.owned))
 	for _, op := range l.lived {
 		if op.Copied {
 			ids = append(ids, forkID(op.Value))
@@ -199,18 +201,13 @@ func (l *clients) fork(n *node, op *check.Life) (a answer) {
 // learn notes what the answer says.
 func (l *clients) learn(op *check.Life, a *answer) {
 	reads := op.Kind == check.Get || op.Kind == check.Live || op.Kind == check.List
-	switch {
-	case a.err != nil && refused(a.err), a.err == nil && a.code == http.StatusServiceUnavailable && a.Error != "raft_timeout",
-		a.err == nil && a.code == http.StatusRequestTimeout:
-		op.Outcome = check.Fail
-	case a.err != nil, a.code == http.StatusServiceUnavailable:
-		if op.Outcome, op.End = check.Unknown, check.Open; reads {
-			op.Outcome = check.Fail
-		}
-	default:
-		if op.Code = a.code; a.code/100 == 5 || a.code == http.StatusBadRequest {
-			l.unexpected(*a)
-		}
+	op.Outcome = l.certainty(a, reads)
+	switch op.Outcome {
+	case check.Fail:
+	case check.Unknown:
+		op.End = check.Open
+	case check.OK:
+		op.Code = a.code
 		op.Saw = a.described.state()
 		if op.Kind == check.List {
 			op.Saw = check.State{}

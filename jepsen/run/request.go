@@ -56,7 +56,10 @@ type described struct {
 	Status   string
 	Version  uint64 `json:"version"`
 	Budget   uint64 `json:"token_budget"`
-	Metadata struct{ Mark uint64 }
+	Metadata struct {
+		Mark uint64
+		User string
+	}
 }
 
 func (d *described) state() check.State {
@@ -64,7 +67,12 @@ func (d *described) state() check.State {
 }
 
 // send does one request. A nil body sends none.
-func (l *clients) send(ctx context.Context, n *node, method, path, key string, body any) (a answer) {
+func (l *clients) send(ctx context.Context, n *node, method, path, key string, body any) answer {
+	return l.sendWith(ctx, n, method, path, "Idempotency-Key", key, body)
+}
+
+// sendWith is send with any header, which is left out if its value is empty.
+func (l *clients) sendWith(ctx context.Context, n *node, method, path, header, value string, body any) (a answer) {
 	var rd io.Reader
 	if body != nil {
 		raw, err := json.Marshal(body)
@@ -80,8 +88,8 @@ func (l *clients) send(ctx context.Context, n *node, method, path, key string, b
 	// Without this net/http sends a request that has a key a second time by itself if the connection breaks, and answers "refused" of
 	// that second one for both, though the first may have been done. All repetitions shall be ours.
 	req.GetBody = nil
-	if key != "" {
-		req.Header.Set("Idempotency-Key", key)
+	if value != "" {
+		req.Header.Set(header, value)
 	}
 	resp, err := n.http.Do(req)
 	if err != nil {
@@ -112,6 +120,23 @@ func (l *clients) outcome(a answer) check.Outcome {
 	}
 	l.unexpected(a)
 	return check.Unknown
+}
+
+// certainty is outcome for a checker that judges the status itself, so that a rejection is OK too.
+func (l *clients) certainty(a *answer, reads bool) check.Outcome {
+	switch {
+	case a.err != nil && refused(a.err), a.err == nil && a.code == http.StatusServiceUnavailable && a.Error != "raft_timeout",
+		a.err == nil && a.code == http.StatusRequestTimeout:
+		return check.Fail
+	case a.err != nil, a.code == http.StatusServiceUnavailable:
+		if reads {
+			return check.Fail
+		}
+		return check.Unknown
+	case a.code/100 == 5, a.code == http.StatusBadRequest:
+		l.unexpected(*a)
+	}
+	return check.OK
 }
 
 func (l *clients) unexpected(a answer) {

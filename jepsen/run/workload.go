@@ -36,17 +36,20 @@ type clients struct {
 	mu      sync.Mutex
 	history []*check.Op
 	lived   []*check.Life
-	other   map[string]int // answers that nobody expects
+	owned   map[string][]*check.Owned // by id
+	other   map[string]int            // answers that nobody expects
 
 	lives   [lives]life
 	values  atomic.Uint64 // counts operations on them
+	races   atomic.Int64
+	held    bool // the cluster keeps the state machine version of the newest release
 	hiccups hiccups
 	old     remembered
 	chats   []*chat
 }
 
 func newClients(c *cluster, began time.Time) *clients {
-	return &clients{c: c, began: began, slots: make(chan struct{}, outstanding), other: map[string]int{}}
+	return &clients{c: c, began: began, slots: make(chan struct{}, outstanding), other: map[string]int{}, owned: map[string][]*check.Owned{}}
 }
 
 func (l *clients) now() int64 { return int64(time.Since(l.began)) }
@@ -102,6 +105,9 @@ func (l *clients) run(ctx context.Context, rate int, seed uint64) {
 				return
 			case share < livesShare+againShare:
 				l.again(own)
+				return
+			case share < livesShare+againShare+ownersShare:
+				l.race(own)
 				return
 			}
 			op := l.one(own, id)
