@@ -116,9 +116,10 @@ func TestPurgeDuringASideRequest(t *testing.T) {
 func TestRenameKeepsTheGatewaysMetadata(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for method, route := range map[string]string{"PUT": "/v1/contexts/", "POST": "/v1/conversations/"} {
+			withoutOld := map[string]doc{"PUT": {}, "POST": {"old": nil}}[method] // only a PUT replaces
 			rename := func(id string) {
 				g.OK(method, route+id, doc{"metadata": doc{"old": "x"}})
-				require.NotContains(t, g.OK(method, route+id, doc{"metadata": doc{}}).Text, `"old"`)
+				require.NotContains(t, g.OK(method, route+id, doc{"metadata": withoutOld}).Text, `"old"`)
 				g.OK(method, route+id, doc{"metadata": doc{"user": "ann"}})
 			}
 			root := "chat" + method
