@@ -71,6 +71,23 @@ func TestNodeThatLacksASeedWritesOnceOthersJoin(t *testing.T) {
 	})
 }
 
+func TestStrayCanRollBack(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		a := r.listen("a")
+		a.start(nil, old)
+		r.waitReady("a")
+		a.stop()
+
+		a.start(nil, func(o *Options) { o.LacksSeed = true }).staysUnready("no_cluster_seed")
+		rules, _ := a.Rules()
+		require.EqualValues(t, previousRules, rules)
+		a.stop()
+
+		a.start(nil)
+		r.follows(state.NewestRules, "a")
+	})
+}
+
 func TestEmptyStoreYields(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		a, b := r.runAlone("a", 3), r.runAlone("b", 0)
