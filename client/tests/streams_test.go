@@ -213,7 +213,8 @@ func (s store) testEventsFromDisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	chat := s.Conversation("long")
-	_, err := chat.Put(ctx, nil)
+	// The policy budget keeps many messages before its window in memory.
+	_, err := chat.Put(ctx, &client.Settings{TokenBudget: 8000, Policy: client.Policy{Strategy: "last_n"}})
 	require.NoError(t, err)
 	const count = 300
 	for range count / 100 {
