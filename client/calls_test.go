@@ -94,7 +94,7 @@ func TestPromoteWith(t *testing.T) {
 
 func TestGuardedPurges(t *testing.T) {
 	ctx, chat := t.Context(), (&client.Client{}).Conversation(t.Name())
-	_, err := chat.Append(ctx, []any{client.User("a"), client.User("b")}, &client.WriteOptions{Create: &client.Settings{}})
+	_, err := chat.Append(ctx, []any{client.Assistant("a"), client.User("b")}, &client.WriteOptions{Create: &client.Settings{}})
 	require.NoError(t, err)
 	written, err := chat.Summarize(ctx, client.Summary{ThroughSeq: 1, Messages: client.System("Summary.")}, nil)
 	require.NoError(t, err)

@@ -106,7 +106,7 @@ func (c *Conversation) Events(ctx context.Context, opts *EventsOptions) iter.Seq
 		}
 		err := f.begin(ctx)
 		if err == nil {
-			err = c.client.follow(ctx, f)
+			err = c.client().follow(ctx, f)
 		}
 		if err != nil {
 			yield(Event{}, err)

@@ -85,7 +85,7 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 	if opts == nil {
 		opts = &HistoryOptions{}
 	}
-	c.client.checkHistory(opts)
+	c.client().checkHistory(opts)
 	query, path := url.Values{}, c.path("/messages")
 	set := func(name string, n int64) {
 		if n != 0 {
@@ -109,7 +109,7 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 		query.Set("format", opts.Format)
 	}
 	page := &Page{}
-	if err := c.client.call(ctx, Request{Path: path, Query: query}, page, "messages"); err != nil {
+	if err := c.client().call(ctx, Request{Path: path, Query: query}, page, "messages"); err != nil {
 		return nil, err
 	}
 	if opts.Log && len(page.Messages) > 0 && page.Messages[0].Seq > 1 {
@@ -127,7 +127,7 @@ func (c *Conversation) Message(ctx context.Context, message Ref) (*Message, erro
 	var answer struct {
 		Message Message `json:"message"`
 	}
-	if err := c.client.call(ctx, Request{Path: path, Query: query}, &answer, "message"); err != nil {
+	if err := c.client().call(ctx, Request{Path: path, Query: query}, &answer, "message"); err != nil {
 		return nil, err
 	}
 	return &answer.Message, nil
@@ -140,7 +140,7 @@ func (c *Conversation) Versions(ctx context.Context, id string) iter.Seq2[Messag
 		path, _ := c.message(Ref{ID: id}, "")
 		for query := (url.Values{"all": {"true"}}); ; {
 			page := &Page{}
-			if err := c.client.call(ctx, Request{Path: path, Query: query}, page, "messages"); err != nil {
+			if err := c.client().call(ctx, Request{Path: path, Query: query}, page, "messages"); err != nil {
 				yield(Message{}, err)
 				return
 			}

@@ -33,10 +33,9 @@ var (
 
 type begunKey struct{}
 
-// withBegunWork makes all calls with the returned context begun work, if isBegun says so. It runs
-// only for a call that has to wait.
-func withBegunWork(ctx context.Context, isBegun func() bool) context.Context {
-	return context.WithValue(ctx, begunKey{}, isBegun)
+// withBegunWork makes all calls with the returned context begun work.
+func withBegunWork(ctx context.Context) context.Context {
+	return context.WithValue(ctx, begunKey{}, true)
 }
 
 // readWork classifies a request that only reads.
@@ -44,8 +43,7 @@ func readWork() work { return work{} }
 
 // workOf classifies a request with its encoded body.
 func workOf(ctx context.Context, r *Request, body []byte, turns *openTurns) work {
-	isBegun, marked := ctx.Value(begunKey{}).(func() bool)
-	begun := marked && isBegun()
+	begun := ctx.Value(begunKey{}) != nil
 	path, _, _ := strings.Cut(r.Path, "?")
 	id, _ := splitContextPath(path)
 	if !messageWrite.MatchString(r.method() + " " + path) {

@@ -247,7 +247,7 @@ func (s store) testGet(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrNotFound)
 	for _, nobody := range []map[string]any{nil, {"customer": nil}} {
 		_, err = s.Get(ctx, "owned", nobody)
-		require.ErrorContains(t, err, "owner needs a value")
+		require.ErrorContains(t, err, "Owner needs a value")
 	}
 	require.NoError(t, chat.Delete(ctx))
 	_, err = s.Get(ctx, "owned", owner)

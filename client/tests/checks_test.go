@@ -19,10 +19,10 @@ func (s store) testOwner(t *testing.T) {
 	mine, theirs := s.Conversation("owner-mine"), s.Conversation("owner-theirs")
 	settings := &client.Settings{Owner: owner, Metadata: org}
 	require.NoError(t, errorOf(mine.Create(ctx, settings)))
-	require.NoError(t, errorOf(mine.Append(ctx, client.User("salary"), &client.WriteOptions{Create: settings})))
-	require.NoError(t, errorOf(theirs.Append(ctx, client.User("salary"), &client.WriteOptions{Create: &client.Settings{Owner: other, Metadata: org}})))
+	require.NoError(t, errorOf(mine.Append(ctx, client.User("salary"), nil)))
+	require.NoError(t, errorOf(theirs.GetOrCreate(ctx, &client.Settings{Owner: other, Metadata: org})))
+	require.NoError(t, errorOf(theirs.Append(ctx, client.User("salary"), nil)))
 	require.ErrorIs(t, errorOf(theirs.GetOrCreate(ctx, settings)), client.ErrNotFound)
-	require.ErrorIs(t, errorOf(theirs.Append(ctx, client.User("Hi"), &client.WriteOptions{Create: settings})), client.ErrNotFound)
 
 	listed := all(t, s.Conversations(ctx, &client.ListOptions{Owner: owner, Metadata: org}))
 	require.Len(t, listed, 1)
@@ -90,7 +90,6 @@ func (s store) testBadOwner(t *testing.T) {
 			errorOf(chat.Create(ctx, settings)),
 			errorOf(chat.Create(ctx, &client.Settings{Owner: owner, MergeMetadata: org})),
 			errorOf(chat.GetOrCreate(ctx, settings)),
-			errorOf(chat.Append(ctx, client.User("Hi"), &client.WriteOptions{Create: settings})),
 			errorOf(s.ConversationsPage(ctx, &client.ListOptions{Owner: owner, Metadata: org})),
 			errorOf(s.Search(ctx, "salary", &client.SearchOptions{Owner: owner, Metadata: org})),
 			errorOf(s.CreateToken(ctx, client.TokenRequest{Owner: owner, Metadata: org})),
@@ -121,9 +120,7 @@ func (s store) testDroppedOptions(t *testing.T) {
 	require.NoError(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: login{"o", "u7"}})))
 	require.Empty(t, log.String())
 
-	owner := map[string]any{"user": "u7"}
 	for range 2 {
-		require.NoError(t, errorOf(chat.Put(ctx, &client.Settings{Owner: owner})))
 		require.NoError(t, errorOf(chat.PutMessage(ctx, "a", messages[0], skip)))
 		require.NoError(t, errorOf(chat.Page(ctx, &client.HistoryOptions{Before: 2})))
 		require.NoError(t, errorOf(chat.Page(ctx, &client.HistoryOptions{From: 2, Backwards: true})))
@@ -133,8 +130,7 @@ func (s store) testDroppedOptions(t *testing.T) {
 		require.ErrorContains(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: noUser})), `no value for "user"`)
 	}
 	require.NoError(t, errorOf(chat.RemoveMessage(ctx, client.Ref{ID: "b"}, skip)))
-	for _, option := range []string{".Owner", ".SkipSameID", ".Before", ".From", ".ExpiresIn", "RemoveMessage"} {
+	for _, option := range []string{".SkipSameID", ".Before", ".From", ".ExpiresIn", "RemoveMessage"} {
 		require.Equal(t, 1, strings.Count(log.String(), option), "%s in %s", option, &log)
 	}
-	require.ErrorIs(t, errorOf(c.Get(ctx, chat.ID(), owner)), client.ErrNotFound, "Put has transferred the chat")
 }

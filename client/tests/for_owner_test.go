@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"math"
 	"net/http"
 	"reflect"
 	"sync/atomic"
@@ -149,9 +150,25 @@ func (s store) seed(t *testing.T, owner map[string]any, id, text string) *client
 	return info
 }
 
-// testForOwner gives Ann's chat to Bob before each request of a call in turn. Before the first, it is
-// simply another user's. After the last, the call has worked in her own.
-func (s store) testForOwner(t *testing.T) {
+// openForAnn returns a handle for Ann's chat.
+type openForAnn func(ctx context.Context, s *client.Client, id string) (*client.Conversation, error)
+
+var ownedHandles = map[string]openForAnn{
+	"ForOwner": func(_ context.Context, s *client.Client, id string) (*client.Conversation, error) {
+		return s.ForOwner(ann).Conversation(id), nil
+	},
+	"Get": func(ctx context.Context, s *client.Client, id string) (*client.Conversation, error) {
+		return s.Get(ctx, id, ann)
+	},
+	"GetOrCreate": func(ctx context.Context, s *client.Client, id string) (*client.Conversation, error) {
+		chat := s.Conversation(id)
+		return chat, errorOf(chat.GetOrCreate(ctx, &client.Settings{Owner: ann}))
+	},
+}
+
+// testChangingHands gives Ann's chat to Bob before each request of a call in turn. Before the first,
+// it is simply another user's. After the last, the call has worked in her own.
+func (s store) testChangingHands(t *testing.T, open openForAnn) {
 	ctx, calls := t.Context(), ownerCalls(t.Context())
 	for method := range reflect.TypeFor[*client.Conversation]().Methods() {
 		require.Contains(t, calls, method.Name)
@@ -161,6 +178,7 @@ func (s store) testForOwner(t *testing.T) {
 			id := rand.Text()
 			s.seed(t, ann, id, "Mine.")
 			var requests atomic.Int64
+			requests.Store(math.MinInt64) // those of open do not count
 			bobs := make(chan *client.Info, 1)
 			handOver := beforeEach(func() {
 				if requests.Add(1) == number {
@@ -168,8 +186,11 @@ func (s store) testForOwner(t *testing.T) {
 					bobs <- s.seed(t, bob, id, "SECRET")
 				}
 			})
-			anns := (&client.Client{Addr: s.Addr, Key: s.Key, HTTPClient: &http.Client{Transport: handOver}}).ForOwner(ann)
-			result, err := call(anns, anns.Conversation(id))
+			store := &client.Client{Addr: s.Addr, Key: s.Key, HTTPClient: &http.Client{Transport: handOver}}
+			chat, err := open(ctx, store, id)
+			require.NoError(t, err)
+			requests.Store(0)
+			result, err := call(store.ForOwner(ann), chat)
 			if requests.Load() < number {
 				require.NoError(t, err, name)
 				left := &client.ListOptions{Prefix: id, Status: "all", NoFold: true}
@@ -186,7 +207,10 @@ func (s store) testForOwner(t *testing.T) {
 			require.Equal(t, <-bobs, after, name)
 		}
 	}
+}
 
+func (s store) testForOwner(t *testing.T) {
+	ctx := t.Context()
 	for _, owner := range []map[string]any{nil, {}, {"user": nil}, {"user": ""}, {"user": []string{"ann"}}} {
 		require.ErrorContains(t, errorOf(s.ForOwner(owner).ForOwner(ann).Conversation("c").Info(ctx)), "ForOwner")
 	}

@@ -1,10 +1,6 @@
 package tests
 
 import (
-	"encoding/json"
-	"fmt"
-	"log/slog"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -30,7 +26,7 @@ func acceptsOwner(argument reflect.Type) bool {
 func (s store) testAnotherOwner(t *testing.T) {
 	ctx, chat := t.Context(), s.Conversation("of-u7")
 	message := map[string]string{"id": "m", "role": "user", "content": "salary"}
-	require.NoError(t, errorOf(chat.Append(ctx, message, &client.WriteOptions{Create: &client.Settings{Owner: map[string]any{"user": "u7"}}})))
+	require.NoError(t, errorOf(chat.Append(ctx, message, &client.WriteOptions{Create: &client.Settings{Metadata: client.Owner{"user": "u7"}}})))
 	before, err := chat.Info(ctx)
 	require.NoError(t, err)
 
@@ -39,8 +35,7 @@ func (s store) testAnotherOwner(t *testing.T) {
 	write := &client.WriteOptions{Create: settings}
 	_, _, turnErr := chat.Turn(ctx, message, write, nil)
 	failures := map[string]error{
-		"Get":           errorOf(s.Get(ctx, chat.ID(), other)),
-		"GetOrCreate":   errorOf(chat.GetOrCreate(ctx, settings)),
+		"Put":           errorOf(chat.Put(ctx, settings)),
 		"Append":        errorOf(chat.Append(ctx, message, write)),
 		"Turn":          turnErr,
 		"PutMessage":    errorOf(chat.PutMessage(ctx, "m", message, write)),
@@ -51,15 +46,17 @@ func (s store) testAnotherOwner(t *testing.T) {
 		"Summarize":     errorOf(chat.Summarize(ctx, client.Summary{ThroughSeq: 1, Messages: message}, write)),
 	}
 	for name, err := range failures {
-		require.ErrorIs(t, err, client.ErrNotFound, name)
+		require.ErrorContains(t, err, "use a client from ForOwner", name)
 	}
+	require.ErrorIs(t, errorOf(s.Get(ctx, chat.ID(), other)), client.ErrNotFound)
+	require.ErrorIs(t, errorOf(chat.GetOrCreate(ctx, settings)), client.ErrNotFound)
 	require.ErrorIs(t, errorOf(chat.Create(ctx, settings)), client.ErrExists)
 	after, err := chat.Info(ctx)
 	require.NoError(t, err)
 	require.Equal(t, before, after)
 
-	// Create fails above, testDroppedOptions has the warning of Put, and testOwner has the filters.
-	elsewhere := strings.Fields(`Create Put Conversations ConversationsPage Search Feed CreateToken
+	// The first three fail above, and testOwner has the filters.
+	elsewhere := strings.Fields(`Get GetOrCreate Create Conversations ConversationsPage Search Feed CreateToken
 		PurgeConversations PreviewPurge PreviewWholePurge`)
 	for _, receiver := range []any{s.Client, chat, &client.Draft{}} {
 		for method := range reflect.TypeOf(receiver).Methods() {
@@ -69,29 +66,5 @@ func (s store) testAnotherOwner(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// testOwnerOfRemoval runs the cases that all clients share.
-func (s store) testOwnerOfRemoval(t *testing.T) {
-	text, err := os.ReadFile("../testdata/owners.json")
-	require.NoError(t, err)
-	var cases []struct {
-		Stored, Owner map[string]any
-		Result        string
-	}
-	require.NoError(t, json.Unmarshal(text, &cases))
-	for n, c := range cases {
-		var log strings.Builder
-		watched := &client.Client{Addr: s.Client.Addr, Key: apiKey, Logger: slog.New(slog.NewTextHandler(&log, nil))}
-		ctx, chat := t.Context(), watched.Conversation(fmt.Sprint("removal-", n))
-		require.NoError(t, errorOf(chat.Append(ctx, client.User("Hi"), &client.WriteOptions{Create: &client.Settings{Metadata: c.Stored}})))
-		_, err := chat.RemoveMessage(ctx, client.Ref{Seq: 1}, &client.WriteOptions{Create: &client.Settings{Owner: c.Owner}})
-		if c.Result == "fails" {
-			require.ErrorIs(t, err, client.ErrNotFound, "%+v", c)
-			continue
-		}
-		require.NoError(t, err, "%+v", c)
-		require.Equal(t, c.Result == "warns", log.Len() > 0, "%+v", c)
 	}
 }

@@ -33,9 +33,10 @@ func TestOneNode(t *testing.T) {
 	t.Run("get", s.testGet)
 	t.Run("owner", s.testOwner)
 	t.Run("another owner", s.testAnotherOwner)
-	t.Run("reused id", s.testReusedID)
 	t.Run("ForOwner", s.testForOwner)
-	t.Run("owner of a removal", s.testOwnerOfRemoval)
+	for name, open := range ownedHandles {
+		t.Run("changing hands after "+name, func(t *testing.T) { s.testChangingHands(t, open) })
+	}
 	t.Run("list of an owner", s.testListOfAnOwner)
 	t.Run("bad owner", s.testBadOwner)
 	t.Run("dropped options", s.testDroppedOptions)

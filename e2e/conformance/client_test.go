@@ -50,10 +50,7 @@ func TestClientChecks(t *testing.T) {
 	node(t, dir, server.Env(), "client/checks.test.js")
 	node(t, dir, server.Env(), "client/adapter-checks.test.js")
 	node(t, dir, server.Env(), "client/doubles.test.js")
-	node(t, dir, server.Env(), "client/reused-id.test.js")
-	cases, err := filepath.Abs("../../client/testdata")
-	require.NoError(t, err)
-	node(t, dir, append(server.Env(), "CASES="+cases), "client/owners.test.js")
+	node(t, dir, server.Env(), "client/owners.test.js")
 }
 
 // TestClientQueue runs the shared cases of the queue, and has each adapter store a reply.

@@ -17,7 +17,7 @@ import (
 var buildOnce sync.Once
 
 // droppedOption matches the warnings of the clients' checks. No adapter or documented program may cause one.
-var droppedOption = regexp.MustCompile(`fastpaca: [\w.]+\(\) |FastpacaWarning: (\w+\(\) |there is no setting|"owner"|a purge)`)
+var droppedOption = regexp.MustCompile(`fastpaca: [\w.]+\(\) |FastpacaWarning: (\w+\(\) |there is no setting|a purge)`)
 
 // installClient returns the directory of script.Install, which then also has the npm package of
 // sdk/typescript. Its sources stay in typescript.

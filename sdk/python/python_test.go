@@ -40,7 +40,7 @@ func TestPackage(t *testing.T) {
 		t.Parallel()
 		server := script.NewServer(t)
 		require.NoError(t, server.Start(settings))
-		test(t, python, server, "test_wire", "test_calls", "test_checks", "test_owners", "test_for_owner", "test_reused_id", "test_turn", "test_search", "test_objects", "test_agents", "test_agents_window", "test_agents_thinking", "test_kill", "test_examples")
+		test(t, python, server, "test_wire", "test_calls", "test_checks", "test_owners", "test_for_owner", "test_turn", "test_search", "test_objects", "test_agents", "test_agents_window", "test_agents_thinking", "test_kill", "test_examples")
 	})
 	t.Run("newest Python", func(t *testing.T) {
 		t.Parallel()

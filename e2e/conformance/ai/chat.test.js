@@ -205,14 +205,6 @@ test('a message that only the page has is reported', async () => {
   }
 });
 
-test("the client accepts a chat's owner", async () => {
-  const owner = { user: 'u7', org: null };
-  await new Page('no-org', backEnd(echo, { owner }).handle).sendMessage({ text: 'Hello.' });
-  assert.equal((await client.get('no-org', owner)).id, 'no-org');
-  await assert.rejects(client.get('no-org', { user: 'u7', team: null }), { code: 'context_not_found' });
-  await assert.rejects(client.get('no-org', { org: null }), TypeError);
-});
-
 test('a model that fails, and another try', async () => {
   const { handle } = backEnd(function* (turn, n) {
     if (n === 1) throw new Error('no quota');

@@ -31,10 +31,10 @@ function slowClient(held) {
 }
 
 const REPLIES = { 'a text': () => words('It is secret.'), 'a tool step': () => [call('salary', {})] };
-const OWNERS = { 'with an owner': { user: 'ann' }, 'without an owner': undefined };
+const OWNERS = { 'with an owner': { owner: { user: 'ann' } }, 'without an owner': {} };
 
 for (const [kind, parts] of Object.entries(REPLIES)) {
-  for (const [access, owner] of Object.entries(OWNERS)) {
+  for (const [access, options] of Object.entries(OWNERS)) {
     test(`${kind} ${access} stays out of the next chat with its id`, async () => {
       const id = crypto.randomUUID();
       const replaced = gate();
@@ -43,7 +43,7 @@ for (const [kind, parts] of Object.entries(REPLIES)) {
         await replaced.opened;
         yield* parts();
       };
-      const response = await reply(id, script, { client: slow, owner });
+      const response = await reply(id, script, { client: slow, ...options });
       const chat = client.conversation(id);
       const key = (await chat.message('q1')).answer_key;
       await until(async () => (await chat.draftState(key)).open);

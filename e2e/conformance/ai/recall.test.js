@@ -54,9 +54,7 @@ test("only the model gets the quotation, and only of the owner's active chats", 
 
 test('options that allow no recall throw before anything is stored', async () => {
   const send = options => answerChat({ id: 'unrecalled', message: say('q', 'user', QUESTION) }, assert.fail, { client, ...options });
-  for (const owner of [undefined, {}, { org: 'acme', user: 'u7' }, { org: null, user: 'u7' }]) {
-    await assert.rejects(send({ owner, recallTokens: 500 }), /exactly one field.*unique among all users/);
-  }
+  await assert.rejects(send({ recallTokens: 500 }), /pass a client from forOwner/);
   await assert.rejects(send({ owner: { user: undefined }, recallTokens: 500 }), TypeError);
   for (const recallTokens of [true, -1, 1.5, NaN, 4000]) {
     await assert.rejects(send({ owner: { user: 'u7' }, budgetTokens: 4000, recallTokens }), /below budgetTokens/);

@@ -250,14 +250,9 @@ test('an approved tool whose writer seems dead does not run again', async () => 
   assert.match(JSON.stringify(calls[1]), /may or may not have taken effect/);
 });
 
-test('an owner needs one value, and may have null beside it', async () => {
-  const owner = { user: 'u7', org: null };
-  const page = new Page('null-org', backEnd(reads(0), { owner }).handle);
-  for (const text of ['One.', 'Two.']) await page.sendMessage({ text });
-  assert.equal((await loadChat('null-org', { client, owner })).length, 4);
-  for (const other of [{ user: 'u8', org: null }, { user: 'u7', org: 'o1' }]) await assert.rejects(loadChat('null-org', { client, owner: other }), { status: 404 });
-  for (const nobody of [null, {}, { org: null }, { user: undefined }, { user: 'u7', org: undefined }]) {
-    await assert.rejects(loadChat('null-org', { client, owner: nobody }), /owner needs a value/);
+test('an owner needs a value for each field', async () => {
+  for (const nobody of [null, {}, { org: 'o1', user: null }, { user: 'u7', org: undefined }]) {
+    await assert.rejects(loadChat('nobody', { client, owner: nobody }), /owner needs a value/);
   }
 });
 

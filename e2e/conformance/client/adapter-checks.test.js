@@ -39,9 +39,10 @@ for (const [name, call] of ENTRY_POINTS) {
     assert.equal(await warningOf(call, { ownr: owner }), `fastpaca: ${name}() has no option "ownr" here; write "owner"`);
     assert.match(await warningOf(call, { user: 'u7' }), /write "owner"/);
     const fetch = () => assert.fail('it has sent a request');
-    for (const nobody of [{ owner: undefined }, { owner: null }, { context: { owner: undefined } }, { context: { owner: { user: undefined } } }, { client: undefined }]) {
+    for (const nobody of [{ owner: undefined }, { owner: null }, { client: undefined }]) {
       await assert.rejects(warningOf(call, { ...nobody, fetch }), { name: 'TypeError', message: /owner needs a value|no value for "client"/ });
     }
+    for (const inSettings of [owner, undefined]) await assert.rejects(warningOf(call, { context: { owner: inSettings }, fetch }), /forOwner/);
     assert.match(await warningOf(call, { budget: 500 }), name === 'FastpacaSessionStore' ? /no option "budget"/ : /write "budgetTokens"/);
     assert.match(await warningOf(own => call({ client: createClient(own), apiKey: 'other' })), /ignores "apiKey"/);
   });
@@ -125,16 +126,11 @@ test('a write between the check and the replacement fails the precondition', asy
   assert.deepEqual((await loadChat(id, config)).map(message => message.id), ['a', 'late']);
 });
 
-test('a token that may only append works with an owner in the settings', async () => {
+test('a token that may only append works with an owner', async () => {
   const client = createClient(config);
   const { token } = await client.createToken({ owner, scopes: ['append'] });
   const sessionId = crypto.randomUUID();
   await client.getOrCreate(sessionId, { owner });
-  const add = options => new FastpacaSession({ ...options, sessionId, apiKey: token }).addItems([{ role: 'user', content: 'Hi' }]);
-  const warnings = [];
-  await add({ ...config, onWarning: text => warnings.push(text), context: { owner } });
-  assert.match(warnings[0], /cannot check context.owner/);
+  await new FastpacaSession({ ...config, apiKey: token, sessionId, owner }).addItems([{ role: 'user', content: 'Hi' }]);
   assert.equal((await client.conversation(sessionId).info()).last_seq, 1);
-  // The option `owner` is never skipped.
-  await assert.rejects(add({ ...config, owner }), { code: 'forbidden' });
 });

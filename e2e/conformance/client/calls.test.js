@@ -33,7 +33,7 @@ test('an integer owner equals its decimal string', async () => {
     return client.get(chat.id, { org: 'o', user });
   };
   for (const pair of [['7', 7], [-7, '-7'], ['0', 0]]) await assert.doesNotReject(open(...pair));
-  for (const pair of [['07', 7], ['7.5', 7.5], ['', 0], ['true', true], ['null', null], [[7], '7'], [String(2 ** 53), 2 ** 53]]) {
+  for (const pair of [['07', 7], ['7.5', 7.5], ['', 0], ['true', true], [[7], '7']]) {
     await assert.rejects(open(...pair), { code: 'context_not_found' });
   }
 });

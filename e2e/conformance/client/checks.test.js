@@ -33,7 +33,7 @@ async function outcome(kind, method, args) {
   let requests = 0;
   const fetch = async () => {
     requests++;
-    return Response.json({ error: 'context_not_found', message: 'No.' }, { status: 404 });
+    return Response.json({ error: 'context_not_found', message: 'No.' }, { status: 404, headers: { 'X-Fastpaca-Owner-Checked': 'true' } });
   };
   const { client, warnings } = watched({ fetch });
   const chat = client.conversation('c');
@@ -70,7 +70,7 @@ for (const [kind, methods] of Object.entries(ARGUMENTS)) {
         warnsOnce(await call({ ownr: owner }), /"ownr"/);
 
         for (const nobody of [undefined, null, '', {}, { user: null }, { org: 'o', user: undefined }]) {
-          assert.match((await call({ owner: nobody })).failure, /owner needs a value/, JSON.stringify(nobody));
+          assert.match((await call({ owner: nobody })).failure, /owner needs a value|forOwner/, JSON.stringify(nobody));
         }
 
         const hasPreview = /^(purgeContexts|previewPurge|promoteWith)$/.test(method);
@@ -91,7 +91,7 @@ test('a warning names the remedy', async () => {
     ['chat', 'window', [{ budget: 1 }], /write "budgetTokens"/],
     ['chat', 'purge', [{ ifVersoin: 1 }], /write "ifVersion"/],
     ['chat', 'turn', [message, { create: true, context: { ttl_seconds: 1 } }], /write "ttlSeconds"/],
-    ['chat', 'window', [{ owner }], /getOrCreate/],
+    ['chat', 'window', [{ owner }], /forOwner/],
     ['chat', 'append', [[message], { tokenCount: 1 }], /"token_count"/],
     ['client', 'contexts', [{ limit: 1 }], /write "pageSize"/],
     ['client', 'contexts', [{ userId: 'u7' }], /write "owner"/],
@@ -137,7 +137,7 @@ test('a filter without a value fails before a request', async () => {
       for (const name of names) assert.match(await failureOf({ [name]: nothing }), new RegExp(`no value for "${name}"`), method);
       if (names.includes('metadata')) assert.match(await failureOf({ metadata: { org: 'o', user: nothing } }), /no value for "metadata.user"/, method);
     }
-    assert.match((await outcome('chat', 'turn', [message, { create: true, context: { owner: nothing } }])).failure, /owner needs a value/);
+    assert.match((await outcome('chat', 'turn', [message, { create: true, context: { owner: nothing } }])).failure, /forOwner/);
   }
 });
 
@@ -205,9 +205,8 @@ test("an owner restricts each call to the user's chats", async () => {
   assert.equal((await client.purgeContexts(filter, { dryRun: false })).count, 1);
   assert.deepEqual(warnings, []);
 
-  await client.context('of-8', { owner });
-  await client.conversation('of-8').update({ owner });
-  await client.get('of-8', { user: 8 });
+  await assert.rejects(client.context('of-8', { owner }), /forOwner/);
+  await assert.rejects(async () => client.conversation('of-8').update({ owner }), /forOwner/);
 });
 
 test('a token for named chats warns of an owner, and opens only those', async () => {
@@ -227,25 +226,6 @@ test('the result of info is valid as settings, except for its TTL', async () => 
   const copy = await client.conversation('copy').create(info);
   assert.deepEqual([copy.token_budget, copy.metadata], [500, owner]);
   warnsOnce({ warnings }, /write "ttlSeconds"/);
-});
-
-test('a write stores the owner in its settings', async () => {
-  const options = { create: true, context: { owner } };
-  for (const write of [
-    chat => chat.append(message, options),
-    chat => chat.turn(message, options),
-    chat => chat.draft().end(message, options),
-    chat => chat.putMessage('m', message, options),
-    chat => chat.upsert([message], options),
-    chat => chat.upsertAndRead([message], options),
-    chat => chat.rewrite(1, [message], options),
-  ]) {
-    const { client, warnings } = watched();
-    const chat = client.conversation(crypto.randomUUID());
-    await write(chat);
-    const { metadata } = await chat.info();
-    assert.deepEqual([metadata, warnings.length], [owner, 0], String(write));
-  }
 });
 
 test('revokeToken says what to pass in place of a string', async () => {

@@ -1,4 +1,4 @@
-// Through forOwner, no method of the client and no entry point of an adapter reaches another user's chat.
+// With an owner, no method of the client and no entry point of an adapter reaches another user's chat.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HumanMessage } from '@langchain/core/messages';
@@ -38,10 +38,26 @@ function echo({ args }) {
   return ReadableStream.from([{ type: 'start' }, ...text, { type: 'finish' }]);
 }
 
-/** Each kind opens a chat, fills it with a text, and has the calls to try. `prefix` begins the id of its context. */
+/** The ways to a handle for a user's chat. */
+const HANDLES = {
+  forOwner: (base, owner, id) => base.forOwner(owner).conversation(id),
+  async get(base, owner, id) {
+    await base.forOwner(owner).getOrCreate(id);
+    return base.get(id, owner);
+  },
+  getOrCreate: (base, owner, id) => base.getOrCreate(id, { owner }),
+};
+
+/** Returns the ways to an adapter for a user. `make` gets its options. */
+const adapterBy = make => ({
+  forOwner: (base, owner, id) => make({ client: base.forOwner(owner) }, id),
+  option: (base, owner, id) => make({ client: base, owner }, id),
+});
+
+/** Each kind has ways to open a chat, fills it with a text, and has the calls to try. `prefix` begins the id of its context. */
 const KINDS = {
   conversation: {
-    open: (client, id) => client.conversation(id),
+    ways: HANDLES,
     async seed(chat, id, text) {
       const messages = [1, 2, 3, 4, 5, 6, 7].map(n => say(`m${n}`, text, n % 2 ? 'user' : 'assistant'));
       await chat.append(messages, { create: true, context: { metadata: { title: text } } });
@@ -89,7 +105,7 @@ const KINDS = {
     },
   },
   client: {
-    open: client => client,
+    ways: { forOwner: (base, owner) => base.forOwner(owner) },
     seed: (client, id, text) => client.conversation(id).append(say('m1', text), { create: true, context: { metadata: { title: text, id } } }),
     calls: {
       get: async (client, id) => (await client.get(id, { id })).window(),
@@ -104,11 +120,11 @@ const KINDS = {
     },
   },
   ai: {
-    open: client => ({ client, onError() {} }),
-    seed: ({ client }, id, text) => saveChat({ id, messages: [say('m1', text), say('m2', text, 'assistant')] }, { client }),
+    ways: adapterBy(options => ({ ...options, onError() {} })),
+    seed: (options, id, text) => saveChat({ id, messages: [say('m1', text), say('m2', text, 'assistant')] }, { ...options, replace: true }),
     calls: {
-      loadChat: ({ client }, id) => loadChat(id, { client }),
-      saveChat: ({ client }, id) => saveChat({ id, messages: [say('m1')] }, { client }),
+      loadChat: (options, id) => loadChat(id, options),
+      saveChat: (options, id) => saveChat({ id, messages: [say('m1')] }, options),
       answerChat: (options, id) => bodyOf(answerChat({ id, message: say('n') }, echo, options)),
       regenerate: (options, id) => bodyOf(answerChat({ id, message: say('m1'), trigger: 'regenerate-message' }, echo, options)),
       resumeChat: (options, id) => bodyOf(resumeChat(id, { ...options, seen: 'm1' })),
@@ -116,7 +132,7 @@ const KINDS = {
     },
   },
   agents: {
-    open: (client, sessionId) => new FastpacaSession({ client, sessionId }),
+    ways: adapterBy((options, sessionId) => new FastpacaSession({ ...options, sessionId })),
     seed: (agents, id, text) => agents.addItems([item(text)]),
     calls: {
       getItems: agents => agents.getItems(),
@@ -128,7 +144,7 @@ const KINDS = {
     },
   },
   history: {
-    open: (client, sessionId) => new FastpacaChatMessageHistory({ client, sessionId }),
+    ways: adapterBy((options, sessionId) => new FastpacaChatMessageHistory({ ...options, sessionId })),
     seed: (history, id, text) => history.addMessage(new HumanMessage(text)),
     calls: {
       getMessages: history => history.getMessages(),
@@ -138,7 +154,10 @@ const KINDS = {
   },
   saver: {
     prefix: 'langgraph:',
-    open: client => new FastpacaSaver({ client }),
+    ways: {
+      ...adapterBy(options => new FastpacaSaver(options)),
+      function: (client, owner) => new FastpacaSaver({ client, owner: () => owner }),
+    },
     seed: (saver, id, text) => chatGraph(saver).invoke({ messages: text }, thread(id)),
     calls: {
       invoke: (saver, id) => chatGraph(saver).invoke({ messages: 'New.' }, thread(id)),
@@ -151,7 +170,7 @@ const KINDS = {
   },
   claude: {
     prefix: 'claude:p:',
-    open: client => new FastpacaSessionStore({ client }),
+    ways: adapterBy(options => new FastpacaSessionStore(options)),
     seed: (sessions, id, text) => sessions.append(session(id), [entry('e1', text)]),
     calls: {
       load: (sessions, id) => sessions.load(session(id)),
@@ -162,7 +181,7 @@ const KINDS = {
 };
 
 /** Ann makes a call in her chat, whose id goes to Bob before the request with this number. Returns false if the call has fewer. */
-async function changeHandsBefore(number, { open, seed, prefix = '' }, call) {
+async function changeHandsBefore(number, { seed, prefix = '' }, open, call) {
   const id = crypto.randomUUID();
   const chat = store.conversation(prefix + id);
   let left = Infinity;
@@ -170,7 +189,7 @@ async function changeHandsBefore(number, { open, seed, prefix = '' }, call) {
   async function handOver() {
     await chat.purge();
     // Bob's client has the same window cache as Ann's.
-    await seed(open(store.forOwner(BOB), id), id, 'SECRET');
+    await seed(await open(store, BOB, id), id, 'SECRET');
     await store.forOwner(BOB).conversation(chat.id).window();
     return chat.info();
   }
@@ -179,7 +198,7 @@ async function changeHandsBefore(number, { open, seed, prefix = '' }, call) {
     await handedOver;
     return fetch(...request);
   }
-  const holder = open(createClient({ ...quiet, fetch: send }).forOwner(ANN), id);
+  const holder = await open(createClient({ ...quiet, fetch: send }), ANN, id);
   await seed(holder, id, 'Mine.');
   left = number;
   const result = await Promise.resolve(call(holder, id)).catch(error => {
@@ -196,22 +215,36 @@ async function changeHandsBefore(number, { open, seed, prefix = '' }, call) {
   return true;
 }
 
-for (const [kindName, kind] of Object.entries(KINDS)) {
-  for (const [name, call] of Object.entries(kind.calls)) {
-    test(`${kindName}: ${name}`, async () => {
-      const id = crypto.randomUUID();
-      await kind.seed(kind.open(store.forOwner(BOB), id), id, 'SECRET');
-      const chat = store.conversation((kind.prefix ?? '') + id);
-      const before = await chat.info();
-      const result = await call(kind.open(store.forOwner(ANN), id), id).catch(error => assert.equal(error.code, 'context_not_found', error.stack));
-      assert.doesNotMatch(JSON.stringify(result ?? ''), /SECRET/);
-      assert.deepEqual(await chat.info(), before);
+async function tryCall(kind, open, call) {
+  const id = crypto.randomUUID();
+  await kind.seed(await open(store, BOB, id), id, 'SECRET');
+  const chat = store.conversation((kind.prefix ?? '') + id);
+  const before = await chat.info();
+  const asAnn = async () => call(await open(store, ANN, id), id);
+  const result = await asAnn().catch(error => assert.equal(error.code, 'context_not_found', error.stack));
+  assert.doesNotMatch(JSON.stringify(result ?? ''), /SECRET/);
+  assert.deepEqual(await chat.info(), before);
 
-      let number = 1;
-      while (await changeHandsBefore(number, kind, call)) number++;
-    });
+  let number = 1;
+  while (await changeHandsBefore(number, kind, open, call)) number++;
+}
+
+for (const [kindName, kind] of Object.entries(KINDS)) {
+  for (const [way, open] of Object.entries(kind.ways)) {
+    for (const [name, call] of Object.entries(kind.calls)) test(`${kindName} by ${way}: ${name}`, () => tryCall(kind, open, call));
   }
 }
+
+test('a handle acts for the user of its last getOrCreate that has succeeded', async () => {
+  const chat = store.conversation(crypto.randomUUID());
+  await chat.getOrCreate({ owner: ANN });
+  await assert.rejects(chat.getOrCreate({ owner: BOB }), { code: 'context_not_found' });
+  await chat.append(say('m1'));
+  await store.conversation(chat.id).updateMetadata(BOB);
+  await assert.rejects(chat.window(), { code: 'context_not_found' });
+  await chat.getOrCreate({ owner: BOB });
+  assert.equal((await chat.window()).messages.length, 1);
+});
 
 test('each method of a conversation has a call above', () => {
   const isPrivate = name => ['constructor', 'call', 'guarded', 'infoOrCreate', 'save', 'sendAppend'].includes(name);

@@ -8,17 +8,14 @@ import * as ai from '@fastpaca/fastpaca/ai';
 import { FastpacaSessionStore } from '@fastpaca/fastpaca/claude';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
-import { all, baseUrl, chatGraph, client } from '../langgraph/rig.js';
+import { all, baseUrl, chatGraph } from '../langgraph/rig.js';
 
 const item = { role: 'user', content: 'Hi' };
 const say = id => ({ id, role: 'user', parts: [{ type: 'text', text: 'Hi' }] });
 const noReply = () => ReadableStream.from([]);
-/** For savers whose context function gets configs without an owner, which causes a warning. */
-const quiet = createClient({ baseUrl, onWarning() {} });
-const sharedSavers = {
-  owner: new FastpacaSaver({ client, prefix: '', owner: config => config.configurable.owner }),
-  context: new FastpacaSaver({ client: quiet, prefix: '', context: (_, config) => config.configurable.context }),
-};
+/** The settings of some calls try to change the owner, which causes a warning. */
+const client = createClient({ baseUrl, onWarning() {} });
+const sharedSaver = new FastpacaSaver({ client, prefix: '', owner: config => config.configurable.owner });
 
 /** Throws the error that a browser would get. */
 async function bodyOf(pending) {
@@ -74,7 +71,7 @@ const adapters = {
     return [() => history.addMessage(new HumanMessage('Hi')), () => history.addMessages([new HumanMessage('Hi')]), () => history.getMessages(), () => history.clear()];
   },
   FastpacaSaver: (id, options) => callsOfSaver(new FastpacaSaver({ client, prefix: '', ...options }), id),
-  'FastpacaSaver with functions': (id, options) => callsOfSaver(options.owner ? sharedSavers.owner : sharedSavers.context, id, options),
+  'FastpacaSaver with a function': (id, options) => callsOfSaver(sharedSaver, id, options),
   FastpacaSessionStore(prefix, options) {
     const store = new FastpacaSessionStore({ client, prefix, ...options });
     const key = { projectKey: 'p', sessionId: 's' };
@@ -82,17 +79,11 @@ const adapters = {
   },
 };
 
-const mergeMetadata = { user: 'another' };
-const PLACES = {
-  owner: owner => ({ owner, context: { mergeMetadata } }),
-  context: owner => ({ context: { owner, mergeMetadata } }),
-};
-
 test('the table has every method', () => {
   // These are private, read no chat, wrap a hook of the table, or are the lists below.
   const others = `constructor getSessionId contextId agentOptions middleware listSessions listSessionSummaries listSubkeys
-    windows window live select withoutStandIns isDone newest mayRead claim context call
-    middlewareWithin load read show settings owner requiredOwner thread threadIds write summary entries contexts`.split(/\s+/);
+    windows window live select withoutStandIns recordOf isDone newest context call
+    middlewareWithin load read show settings checkSettings clientFor thread threadIds write summary entries contexts`.split(/\s+/);
   const classes = { FastpacaSession, FastpacaChatMessageHistory, FastpacaSaver, FastpacaSessionStore };
   const methods = Object.entries(classes).map(([name, { prototype }]) => [name, Object.getOwnPropertyNames(prototype)]);
   for (const [name, names] of [['ai', Object.keys(ai)], ...methods]) {
@@ -102,37 +93,31 @@ test('the table has every method', () => {
 });
 
 for (const [name, callsOf] of Object.entries(adapters)) {
-  for (const [where, place] of Object.entries(PLACES)) {
-    test(`${name}, ${where}`, async () => {
-      const id = crypto.randomUUID();
-      const own = callsOf(id, place({ user: 'u7' }));
-      await own[0]();
-      const [{ id: created, metadata, version }] = await all(client.contexts({ prefix: id }));
-      assert.equal(metadata.user, 'u7');
-      for (const call of callsOf(id, place({ user: 'u8' }))) await assert.rejects(call, { code: 'context_not_found' }, String(call));
-      for (const owner of [{}, { user: undefined }]) await assert.rejects(async () => callsOf(id, { owner })[1](), TypeError);
-      assert.equal((await client.conversation(created).info()).version, version);
-      for (const call of own) await call();
-    });
-  }
-
-  if (name.endsWith('functions')) continue; // those savers have no client that records warnings
-  test(`${name} warns of a chat without the owner in its context`, async () => {
+  test(name, async () => {
     const id = crypto.randomUUID();
-    const warnings = [];
-    const watched = createClient({ baseUrl, onWarning: text => warnings.push(text) });
-    await callsOf(id, {})[0]();
-    for (const call of callsOf(id, { client: watched, context: { owner: { user: 'u7' } } })) await call();
-    assert.deepEqual(new Set(warnings.map(text => text.includes('lacks "user"'))), new Set([true]));
+    const own = callsOf(id, { owner: { user: 'u7' }, context: { mergeMetadata: { user: 'another' } } });
+    await own[0]();
+    const [{ id: created, metadata, version }] = await all(client.contexts({ prefix: id }));
+    assert.equal(metadata.user, 'u7');
+    const [write, ...others] = callsOf(id, { owner: { user: 'u8' } });
+    await assert.rejects(write, { code: 'context_not_found' });
+    for (const call of others) {
+      const result = await call().catch(error => assert.equal(error.code, 'context_not_found', String(call)));
+      assert.doesNotMatch(JSON.stringify(result ?? ''), /Hi/, String(call));
+    }
+    for (const owner of [{}, { user: undefined }]) await assert.rejects(async () => callsOf(id, { owner })[1](), TypeError);
+    assert.equal((await client.conversation(created).info()).version, version);
+    for (const call of own) await call();
   });
 }
 
 test('a function for the settings may expect the config of a run', async () => {
-  const saver = new FastpacaSaver({ client: quiet, context: (_, config) => ({ owner: { user: config.configurable.login.id } }) });
+  const saver = new FastpacaSaver({ client, context: (_, config) => ({ metadata: { user: config.configurable.login.id } }) });
   const thread_id = crypto.randomUUID();
   await chatGraph(saver).invoke({ messages: 'Hi' }, { configurable: { thread_id, login: { id: 'u7' } } });
   await assert.rejects(saver.deleteThread(thread_id, { dryRun: true }), /has sent nothing/);
-  await assert.rejects(saver.deleteThread(thread_id, { owner: { user: 'u8' } }), { code: 'context_not_found' });
+  await assert.rejects(saver.deleteThread(thread_id, { owner: undefined }), /owner needs a value/);
+  await saver.deleteThread(thread_id, { owner: { user: 'u8' } });
   assert.ok(await saver.getTuple({ configurable: { thread_id } }));
   await saver.deleteThread(thread_id);
   assert.equal(await saver.getTuple({ configurable: { thread_id } }), undefined);
@@ -150,41 +135,28 @@ test('a function for the settings without an owner runs once in each saver', asy
 });
 
 test('a function may hand the settings of each thread over once', async () => {
-  for (const settings of [{ metadata: { user: 'u7' } }, { owner: { user: 'u7' } }]) {
-    const ids = [crypto.randomUUID(), crypto.randomUUID()];
-    const pending = new Map(ids.map(id => [id, { ...settings, ttlSeconds: 3600 }]));
-    const context = id => {
-      const found = pending.get(id);
-      pending.delete(id);
-      return found ?? {};
-    };
-    const graph = chatGraph(new FastpacaSaver({ client: quiet, prefix: '', context }));
-    for (const thread_id of [...ids, ...ids]) {
-      await graph.invoke({ messages: 'Hi' }, { configurable: { thread_id } });
-      const { metadata, ttl_seconds } = await client.conversation(thread_id).info();
-      assert.deepEqual([metadata, ttl_seconds], [{ user: 'u7' }, 3600]);
-    }
+  const ids = [crypto.randomUUID(), crypto.randomUUID()];
+  const pending = new Map(ids.map(id => [id, { metadata: { user: 'u7' }, ttlSeconds: 3600 }]));
+  const context = id => {
+    const found = pending.get(id);
+    pending.delete(id);
+    return found ?? {};
+  };
+  const graph = chatGraph(new FastpacaSaver({ client, prefix: '', context }));
+  for (const thread_id of [...ids, ...ids]) {
+    await graph.invoke({ messages: 'Hi' }, { configurable: { thread_id } });
+    const { metadata, ttl_seconds } = await client.conversation(thread_id).info();
+    assert.deepEqual([metadata, ttl_seconds], [{ user: 'u7' }, 3600]);
   }
 });
 
-test('a new saver checks the owner from its function in its first call', async () => {
+test('an owner from the function for the settings fails a run, also on an existing thread', async () => {
   const theirs = crypto.randomUUID();
-  const callsOfNew = () => callsOfSaver(new FastpacaSaver({ client, prefix: '', context: () => ({ owner: { user: 'u8' } }) }), theirs);
   await adapters.FastpacaSaver(theirs, { owner: { user: 'u7' } })[0]();
-  for (const n of callsOfNew().keys()) await assert.rejects(callsOfNew()[n], { code: 'context_not_found' }, `call ${n}`);
-});
-
-test('a call without a user does not end the checks', async () => {
-  const thread_id = crypto.randomUUID();
-  const strict = (_, { configurable }) => ({ owner: { user: configurable.login.id } });
-  const lenient = (_, config) => (config.configurable.login ? strict(_, config) : {});
-  const ask = (saver, id) => chatGraph(saver).invoke({ messages: 'Hi' }, { configurable: { thread_id, login: { id } } });
-  await ask(new FastpacaSaver({ client, context: strict }), 'u7');
-  for (const context of [strict, lenient]) {
-    const saver = new FastpacaSaver({ client, context });
-    await saver.getTuple({ configurable: { thread_id } });
-    await assert.rejects(ask(saver, 'u8'), { code: 'context_not_found' });
-  }
+  const saver = new FastpacaSaver({ client, prefix: '', context: () => ({ owner: { user: 'u8' } }) });
+  const [invoke, updateState, getTuple, list] = callsOfSaver(saver, theirs);
+  const [invokeNew] = callsOfSaver(saver, crypto.randomUUID());
+  for (const call of [invoke, updateState, getTuple, list, () => saver.deleteThread(theirs), invokeNew]) await assert.rejects(call, /forOwner/);
 });
 
 test('a function that fails for an existing thread runs once in each run', async t => {
@@ -227,12 +199,10 @@ test("lists have only the owner's chats", async () => {
   await adapters.FastpacaSessionStore(sessions, { owner: { user: 'u7' } })[0]();
   await new FastpacaSessionStore({ client, prefix: sessions, owner: { user: 'u7' } }).append({ projectKey: 'p', sessionId: 's', subpath: 'agent' }, [{ type: 'user', message: item }]);
   for (const [user, count] of [['u7', 1], ['u8', 0]]) {
-    for (const place of Object.values(PLACES)) {
-      const options = place({ user });
-      const store = new FastpacaSessionStore({ client, prefix: sessions, ...options });
-      assert.equal((await all(new FastpacaSaver({ client, prefix: threads, ...options }).list({}, { limit: 1 }))).length, count);
-      assert.equal((await store.listSessions('p')).length, count);
-      assert.equal((await store.listSubkeys({ projectKey: 'p', sessionId: 's' })).length, count);
-    }
+    const owner = { user };
+    const store = new FastpacaSessionStore({ client, prefix: sessions, owner });
+    assert.equal((await all(new FastpacaSaver({ client, prefix: threads, owner }).list({}, { limit: 1 }))).length, count);
+    assert.equal((await store.listSessions('p')).length, count);
+    assert.equal((await store.listSubkeys({ projectKey: 'p', sessionId: 's' })).length, count);
   }
 });

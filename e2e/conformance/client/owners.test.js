@@ -1,6 +1,5 @@
 // No method of the client serves another user's chat in silence, wherever its owner is passed.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { createClient } from '@fastpaca/fastpaca';
@@ -33,14 +32,7 @@ async function newChat(metadata) {
 /** Returns a text that changes with the chat. */
 const stateOf = id => admin.conversation(id).info().then(JSON.stringify, String);
 
-const WRITES = /^(append|turn|putMessage|upsert|upsertAndRead|rewrite|end)$/;
 const ERASURES = /^(compact|rewrite|remove|purge|purgeMessage|purgeSummary|delete|deleteContext)$/;
-/** The places of an owner in an argument, and the methods that must check it there. The others may warn instead. */
-const PLACES = {
-  owner: { place: owner => ({ owner }), checked: [ERASURES] },
-  context: { place: owner => ({ context: { owner } }), checked: [WRITES, ERASURES] },
-  creation: { place: owner => ({ create: true, context: { owner, budget: 500 } }), checked: [WRITES, ERASURES] },
-};
 const WITHOUT_CHAT = /^(purgeReceipt|revokeToken|cluster|drain|undrain|promote|promoteWith)$/;
 
 /** Calls a method on a new chat, with `given` as its argument `at`. */
@@ -77,109 +69,44 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
   for (const [method, args] of Object.entries(methods).filter(([name]) => !WITHOUT_CHAT.test(name))) {
     test(`${kind}.${method}`, async () => {
       for (const at of [...args.keys()].filter(n => args[n] === HERE)) {
-        for (const [name, { place, checked }] of Object.entries(PLACES)) {
-          const where = `${name} in argument ${at}`;
-          const owner = newOwner();
-          const { error, warnings, shown, changed } = await attempt(kind, method, at, owner, place(newOwner()));
-          assert.ok(warnings.length > 0 || !(shown || changed), where);
-          if (!checked.some(pattern => pattern.test(method))) continue;
-          assert.deepEqual([error?.code, changed], ['context_not_found', false], where);
-          assert.notEqual((await attempt(kind, method, at, owner, place(owner))).error?.code, 'context_not_found', where);
+        const where = `argument ${at}`;
+        const owner = newOwner();
+        const call = given => attempt(kind, method, at, owner, given);
+        for (const inSettings of [{ context: { owner } }, { create: true, context: { owner } }]) {
+          const { error, changed } = await call(inSettings);
+          assert.match(error?.message, /forOwner/, where);
+          assert.equal(changed, false, where);
         }
+        const { error, warnings, shown, changed } = await call({ owner: newOwner() });
+        assert.ok(warnings.length > 0 || !(shown || changed), where);
+        if (!ERASURES.test(method)) continue;
+        assert.deepEqual([error?.code, changed], ['context_not_found', false], where);
+        assert.notEqual((await call({ owner })).error?.code, 'context_not_found', where);
       }
     });
   }
 }
 
-test('the cases that all clients share', async () => {
-  for (const { stored, owner, result } of JSON.parse(readFileSync(`${process.env.CASES}/owners.json`, 'utf8'))) {
-    for (const call of [chat => chat.turn(message, { create: true, context: { owner } }), chat => chat.purge({ owner })]) {
-      const { client, warnings } = watched();
-      const error = await call(client.conversation(await newChat(stored))).then(() => undefined, thrown => thrown);
-      const expected = [result === 'fails' ? 'context_not_found' : undefined, result === 'warns' ? 1 : 0];
-      assert.deepEqual([error?.code, warnings.length], expected, JSON.stringify([stored, owner]));
-    }
-  }
-});
-
-test('a handle checks its owner once, and again for another user or chat', async () => {
-  const [owner, other] = [newOwner(), newOwner()];
-  const id = await newChat(owner);
-  const { client, requests } = watched();
-  const turn = (chat, user) => chat.turn(message, { create: true, context: { owner: user } });
-  const chat = client.conversation(id);
-  await turn(chat, owner);
-  for (const checked of [chat, await client.get(id, owner), await client.getOrCreate(id, { owner })]) {
-    requests.length = 0;
-    await turn(checked, owner);
-    assert.equal(requests.length, 1);
-  }
-  await assert.rejects(turn(chat, other), { code: 'context_not_found' });
-  await assert.rejects(turn(chat, { user: undefined }), /owner needs a value/);
-
-  await admin.conversation(id).purge();
-  await turn(chat, owner);
-  assert.deepEqual((await chat.info()).metadata, owner);
-  await chat.updateMetadata(other);
-  await assert.rejects(turn(chat, owner), { code: 'context_not_found' });
-});
-
 test('mergeMetadata cannot replace an owner', async () => {
   const owner = newOwner();
-  const context = { owner, mergeMetadata: { user: 'another', title: 'Stock' } };
-  for (const write of [chat => chat.getOrCreate(context), chat => chat.turn(message, { create: true, context }), chat => chat.upsert([message], { create: true, context })]) {
-    const chat = admin.conversation(crypto.randomUUID());
-    await write(chat);
-    assert.deepEqual((await chat.info()).metadata, { ...owner, title: 'Stock' });
-  }
-});
-
-test('a token that may only append still works', async () => {
-  const owner = newOwner();
-  const id = await newChat(owner);
-  const { token } = await admin.createToken({ owner, scopes: ['append'] });
-  await watched({ apiKey: token }).client.conversation(id).append(message, { create: true, context: { owner } });
-  assert.equal((await admin.conversation(id).info()).last_seq, 2);
-});
-
-test("a browser's token starts a chat whose settings name an owner", async () => {
-  const owner = newOwner();
-  const options = { create: true, onSameId: 'skip', context: { owner } };
-  const tokenOf = async user => (await admin.createToken({ owner: user, scopes: ['view', 'send'] })).token;
-  const id = crypto.randomUUID();
-  const chat = watched({ apiKey: await tokenOf(owner) }).client.conversation(id);
-  await chat.upsert([message], options);
-  await chat.upsert([{ ...message, id: 'next' }], options);
-  const { metadata, last_seq } = await admin.conversation(id).info();
-  assert.deepEqual([metadata, last_seq], [owner, 2]);
-
-  const before = await stateOf(id);
-  const stranger = watched({ apiKey: await tokenOf(newOwner()) }).client.conversation(id);
-  await assert.rejects(stranger.upsert([{ ...message, id: 'other' }], options), { name: 'FastpacaError' });
-  assert.equal(await stateOf(id), before);
-  const appending = watched({ apiKey: await tokenOf(owner) }).client.conversation(crypto.randomUUID());
-  await appending.append(message, { create: true, context: { owner } });
-  assert.deepEqual((await admin.conversation(appending.id).info()).metadata, owner);
+  const chat = await admin.getOrCreate(crypto.randomUUID(), { owner, mergeMetadata: { user: 'another', title: 'Stock' } });
+  assert.deepEqual((await chat.info()).metadata, { ...owner, title: 'Stock' });
 });
 
 test('a purge with an owner is repeatable', async () => {
   const [owner, other] = [newOwner(), newOwner()];
   const id = await newChat(owner);
-  const { client, requests } = watched();
-  const chat = client.conversation(id);
+  const chat = admin.conversation(id);
   const { purged_at } = await chat.purge({ owner });
-  requests.length = 0;
   assert.equal((await chat.purge({ owner })).purged_at, purged_at);
-  // A second purge could erase a chat that another user has created since the check.
-  assert.deepEqual(requests.filter(request => !request.startsWith('GET')), []);
 
   // The id's next user keeps the chat, and the receipt of a purge in it.
-  await admin.conversation(id).upsert([message], { create: true, context: { owner: other } });
-  await admin.conversation(id).purgeMessage(message.id);
+  await admin.forOwner(other).conversation(id).upsert([{ ...message, id: 'next' }], { create: true });
+  await chat.purgeMessage('next');
   const before = await stateOf(id);
   await assert.rejects(chat.purge({ owner }), { code: 'context_not_found' });
   assert.equal(await stateOf(id), before);
-  await assert.rejects(client.conversation(crypto.randomUUID()).purge({ owner }), { code: 'context_not_found' });
+  await assert.rejects(admin.conversation(crypto.randomUUID()).purge({ owner }), { code: 'context_not_found' });
 });
 
 const PREVIEWS = [true, { preview: true }, { dry: true }, { dry_run: true }, { simulate: true }, { whatIf: 1 }, { isDryRun: true }];
@@ -312,20 +239,12 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
       assert.deepEqual([error, changed], [undefined, true]);
     });
 
-    test(`${method} accepts the owners that a write accepts`, async () => {
+    test(`${method} erases nothing for an owner without a user`, async () => {
       const owner = { ...newOwner(), team: 't' };
-      const call = given => attempt(kind, method, args.indexOf(HERE), owner, { owner: given });
-      const optional = await call({ ...owner, org: null });
-      assert.deepEqual([optional.error, optional.changed, optional.warnings], [undefined, true, []]);
-      // Null matches only a chat that lacks the field.
-      for (const other of [{ ...newOwner(), org: null }, { team: 't', user: null }]) {
-        const { error, changed } = await call(other);
-        assert.deepEqual([error?.code, changed], ['context_not_found', false]);
+      for (const nobody of [{ team: 't', user: null }, owner.user]) {
+        const { error, changed } = await attempt(kind, method, args.indexOf(HERE), owner, { owner: nobody });
+        assert.deepEqual([error?.name, changed], ['TypeError', false]);
       }
-      const { error, changed, warnings } = await call(owner.user);
-      const isPermanent = method.startsWith('purge');
-      assert.deepEqual([error?.name, changed], isPermanent ? ['TypeError', false] : [undefined, true]);
-      assert.match(error?.message ?? warnings.join(), /cannot check this owner/);
     });
 
     test(`${method} takes no free text for a preview`, async () => {
@@ -345,23 +264,3 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
     });
   }
 }
-
-test('a keyed write with an owner repeats one of 0.10.0', async () => {
-  const owner = newOwner();
-  const id = await newChat(owner);
-  const options = { create: true, idempotencyKey: 'job-1' };
-  // That release sent the settings without their owner.
-  await admin.conversation(id).upsert([message], { ...options, context: { budget: 5000 } });
-  const repeated = await admin.conversation(id).upsert([message], { ...options, context: { owner, budget: 5000 } });
-  assert.equal(repeated.deduplicated, true);
-});
-
-test('a handle asks only once with a token that may not read', async () => {
-  const owner = newOwner();
-  const id = await newChat(owner);
-  const { token } = await admin.createToken({ contexts: [id], scopes: ['append'] });
-  const { client, requests } = watched({ apiKey: token });
-  const chat = client.conversation(id);
-  for (let n = 0; n < 3; n++) await chat.append(message, { create: true, context: { owner } });
-  assert.deepEqual(requests.map(request => request.split(' ')[0]), ['GET', 'POST', 'POST', 'POST']);
-});

@@ -190,8 +190,9 @@ class Agents(unittest.IsolatedAsyncioTestCase):
         long = [{"role": "user", "content": f"Question {n} " * 50} for n in range(20)]
         await self.ours.add_items(long)
         self.ours.budget_tokens = 500
-        self.assertEqual(await self.ours.get_items(), long[-len(await self.ours.get_items()) :])
-        self.assertLess(len(await self.ours.get_items()), 6)
+        pinned, *newest = await self.ours.get_items()
+        self.assertEqual([pinned, *newest], [long[0], *long[-len(newest) :]])
+        self.assertLess(len(newest), 5)
         self.assertEqual(await self.ours.get_items(100), long)
         agent = Agent(name="Clerk", model=Scripted(), tools=[stock])
         answer = await Runner.run(agent, "Is the A-19 in stock?", session=self.ours)

@@ -142,7 +142,7 @@ class Thinking(unittest.IsolatedAsyncioTestCase):
 
         session.context.append_all = overtaken
         await session.add_items([*turn, thinking])
-        self.assertEqual(await session.get_items(), [*turn, thinking, *turn])
+        self.assertEqual(await session.get_items(10), [*turn, thinking, *turn])
 
     async def test_gemini_keeps_its_reasoning(self):
         model = Thinker(1, "gemini/gemini-3-pro")

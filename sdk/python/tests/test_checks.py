@@ -84,15 +84,17 @@ class Blocking(unittest.IsolatedAsyncioTestCase):
     async def test_every_method(self) -> None:
         methods = list(self.methods())
         self.assertGreater(len(methods), 50)
-        invalid = "fails: owner needs a value"
+        invalid = "fails: .*owner needs a value"
         for of, name in methods:
             misspelled = "fails: .*'ownr'"
             no_user = no_owner = "fails: .*'owner'"
             if name in ("put", "create", "get_or_create"):
                 misspelled = 'warns: .*"ownr"; write "owner"'
-            has_owner = name in {*STRICT, "put", "create", "get", "get_or_create"}
+            has_owner = name in {*STRICT, "create", "get", "get_or_create"}
             if has_owner or (of == "client" and name in FILTERS):
                 no_user = no_owner = invalid
+            if name == "put":
+                no_user = no_owner = "fails: .*for_owner"
             for options, expected in [
                 ({"ownr": {"user": "u7"}}, misspelled),
                 ({"owner": {"org": "o", "user": None}}, no_user),
@@ -121,11 +123,11 @@ class Blocking(unittest.IsolatedAsyncioTestCase):
             ("chat", "create", {"owner": {"a": 1}, "merge_metadata": {"a": None}}, "fails: owner"),
             ("client", "purge_contexts", {**org, "dry_run": True}, "fails: .*dry_run"),
             ("client", "purge_contexts", {"owner": {"a": 1}, "metadata": {}}, "fails: metadata"),
-            ("chat", "put", {"owner": {"user": "u7"}}, 'warns: "owner" is ignored'),
+            ("chat", "put", {"owner": {"user": "u7"}}, "fails: .*for_owner"),
             ("client", "create_token", {**org, "contexts": ["c"]}, "warns: .*ignores contexts"),
             ("client", "create_token", {"owner": {"a": 1}, "contexts": ["c"]}, "fails: .*not both"),
             ("client", "revoke_token", {"token": "t", "id": token["id"]}, "warns: .*ignores token"),
-            *[("chat", n, {"settings": {"owner": None}}, "fails: owner needs") for n in writes],
+            *[("chat", n, {"settings": {"owner": None}}, "fails: .*for_owner") for n in writes],
         ]:
             with self.subTest(name=name, options=options):
                 self.assertRegex(await self.outcome(self.method(of, name), **options), expected)
@@ -153,7 +155,7 @@ class Blocking(unittest.IsolatedAsyncioTestCase):
         mine = client.for_owner(owner)
         ids = [f"{root}-deleted", *(f"{root}~fork-1-{n:012}" for n in range(2))]
         for id in ids:
-            await done(client.get_or_create(id, owner=owner))
+            await done(client.get_or_create(id, metadata=owner))
         await done(mine.context(ids[0]).delete())
         await done(mine.context(ids[2]).patch_metadata({"gateway_linked": True}))
         for contexts in (mine.contexts, partial(client.contexts, owner=owner)):
@@ -202,7 +204,7 @@ class Asyncio(Blocking):
 class Session(unittest.IsolatedAsyncioTestCase):
     def test_a_missing_user_fails(self) -> None:
         nobody: dict[str, Any]
-        for nobody in {"owner": None}, {"context": {"owner": None}}, {"client": None}:
+        for nobody in {"owner": None}, {"client": None}:
             with self.assertRaisesRegex(ValueError, "owner needs a value|client is None"):
                 FastpacaSession("chat", **nobody)
 

@@ -1,4 +1,4 @@
-"""Through for_owner, no method of the client and no adapter reaches another user's chat."""
+"""With an owner, no method of the client and no adapter reaches another user's chat."""
 
 import asyncio
 import itertools
@@ -159,6 +159,19 @@ class ForOwner(Case):
         self.assertEqual(methods, set(CHAT_CALLS))
         self.check(CHAT_CALLS, lambda owner, id: self.store.for_owner(owner).context(id), seed_chat)
 
+    def test_conversation_from_get(self):
+        def get(owner, id):
+            self.store.for_owner(owner).get_or_create(id)
+            return self.store.get(id, owner)
+
+        self.check(CHAT_CALLS, get, seed_chat)
+
+    def test_conversation_from_get_or_create(self):
+        def get_or_create(owner, id):
+            return self.store.get_or_create(id, owner=owner)
+
+        self.check(CHAT_CALLS, get_or_create, seed_chat)
+
     def test_client(self):
         calls = {
             "get": lambda client, id: client.get(id, {"id": id}).window(),
@@ -175,10 +188,16 @@ class ForOwner(Case):
         )
 
     def test_session(self):
+        self.check_session(lambda client, owner, id: FastpacaSession(id, client.for_owner(owner)))
+
+    def test_session_with_the_option(self):
+        self.check_session(lambda client, owner, id: FastpacaSession(id, client, owner=owner))
+
+    def check_session(self, session_of):
         def run(pair, call):
             async def in_session():
                 async with AsyncClient(URLS) as client:
-                    return await call(FastpacaSession(pair[1], client.for_owner(pair[0])))
+                    return await call(session_of(client, *pair))
 
             return asyncio.run(in_session())
 

@@ -416,7 +416,8 @@ class Window(Case):
         self.chat.append({"role": "user", "content": "From a browser", "metadata": packed})
         self.chat.append({"role": "user", "content": "x", "metadata": {**packed, "langgraph": 2}})
         self.assertEqual([one.content for one in self.ask(graph, "b")], ["a", "Yes.", "b", "Yes."])
-        expected = [("system", "Summary"), ("human", "From a browser"), ("human", "b")]
+        pinned = ("human", "a")
+        expected = [("system", "Summary"), pinned, ("human", "From a browser"), ("human", "b")]
         self.assertEqual(prompts[-1], expected)
 
     def test_window_changes_messages(self):
@@ -445,7 +446,7 @@ class Window(Case):
             messages.append(HumanMessage("word " * 100, id=f"q{n}"))
             windows.append(self.saver.window(messages, self.config))
             messages.append(AIMessage([thinking, {"type": "text", "text": "Yes."}], id=f"a{n}"))
-        cut = next(n for n, window in enumerate(windows) if window[0].id != "q0")
+        cut = next(n for n, window in enumerate(windows) if len(window) < 2 * n + 1)
         self.assertEqual(windows[cut - 1], messages[: 2 * cut - 1])
         self.assertIn("Yes.", str(windows[cut]))
         self.assertNotIn("signature", str(windows[cut]))
@@ -503,9 +504,7 @@ class Options(Case):
     def test_a_missing_user_fails(self) -> None:
         self.assertRaisesRegex(ValueError, "owner needs", FastpacaSaver, self.client, owner=None)
         self.assertRaisesRegex(ValueError, "client is None", FastpacaSaver, None)
-        saver = FastpacaSaver(self.client, context={"owner": None})
-        with self.assertRaisesRegex(ValueError, "owner needs"):
-            saver.get_tuple({"configurable": {"thread_id": "t"}})
+        self.assertRaisesRegex(TypeError, "for_owner", FastpacaSaver, context={"owner": None})
 
     def test_mocked_client(self) -> None:
         saver = FastpacaSaver(mock.Mock(spec=type(self.client)))

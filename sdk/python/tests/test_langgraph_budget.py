@@ -18,7 +18,7 @@ from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from stage import URLS
 
-from fastpaca import Client, FastpacaError, FastpacaWarning
+from fastpaca import Client, FastpacaWarning
 from fastpaca.langgraph import FastpacaSaver
 
 
@@ -186,29 +186,6 @@ class Budget(unittest.TestCase):
             self.assertEqual(len(json.dumps(list(chat.messages(live=False)))) // size, copies)
             put(restarted, parent, asked)  # a run that drops the results
             self.assertEqual([one["id"] for one in chat.messages(live=True)], [*"qr"])
-
-    def test_owner(self) -> None:
-        saver = FastpacaSaver(
-            self.client, owner=lambda config: {"user": config["configurable"].get("user")}
-        )
-        graph, place = chat_graph(saver), self.config["configurable"]
-        own, other = ({"configurable": {**place, "user": user}} for user in ("u7", "u8"))
-        calls = [
-            lambda config: graph.invoke({"messages": ["Hi"]}, config),
-            lambda config: graph.update_state(config, {"messages": ["Hi"]}),
-            lambda config: list(graph.get_state_history(config)),
-            lambda config: saver.window([HumanMessage("Hi")], config),
-            lambda config: saver.put(config, empty_checkpoint(), {}, {}),
-            lambda config: saver.delete_thread(place["thread_id"], config),
-        ]
-        calls[0](own)
-        for attempt in calls:
-            version = self.chat.info()["version"]
-            self.assertRaisesRegex(FastpacaError, "context_not_found", attempt, other)
-            self.assertRaisesRegex(ValueError, "owner needs", attempt, self.config)
-            self.assertEqual(self.chat.info()["version"], version)
-            self.assertEqual(list(saver.list({"configurable": {"user": "nobody"}})), [])
-            attempt(own)
 
     def check_photo(self, size: int, message_of: Any) -> None:
         url = (

@@ -1,4 +1,4 @@
-"""A saver with a client from for_owner reaches no thread of another user."""
+"""A saver with an owner reaches no thread of another user."""
 
 import asyncio
 
@@ -10,9 +10,10 @@ from fastpaca import AsyncClient
 from fastpaca.langgraph import FastpacaSaver
 
 
-def thread_of(client, id):
+def thread_of(client, id, **options):
     builder = StateGraph(MessagesState).add_node("node", lambda _: {}).add_edge(START, "node")
-    return builder.compile(checkpointer=FastpacaSaver(client)), {"configurable": {"thread_id": id}}
+    saver = FastpacaSaver(client, **options)
+    return builder.compile(checkpointer=saver), {"configurable": {"thread_id": id}}
 
 
 def ask(thread, text="New."):
@@ -39,6 +40,12 @@ class Saver(test_for_owner.Case):
 
     def test_blocking_client(self):
         self.check(CALLS, lambda owner, id: thread_of(self.store.for_owner(owner), id), ask)
+
+    def test_option(self):
+        self.check(CALLS, lambda owner, id: thread_of(self.store, id, owner=owner), ask)
+
+    def test_function(self):
+        self.check(CALLS, lambda owner, id: thread_of(self.store, id, owner=lambda _: owner), ask)
 
     def test_asyncio_client(self):
         client = AsyncClient(URLS)

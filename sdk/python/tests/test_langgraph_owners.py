@@ -1,4 +1,4 @@
-"""The saver checks an owner in the settings of its threads."""
+"""A saver that all users share, with functions for the owner and for the settings."""
 
 import unittest
 import uuid
@@ -11,11 +11,11 @@ from langchain_core.messages import HumanMessage
 from langgraph.checkpoint.base import empty_checkpoint
 from stage import URLS
 
-from fastpaca import Client, FastpacaError, FastpacaWarning
+from fastpaca import Client, FastpacaError
 from fastpaca.langgraph import FastpacaSaver
 
 
-def calls_of(saver: FastpacaSaver, id: str, user: str) -> list[Callable[[], object]]:
+def calls_of(saver: FastpacaSaver, id: str, user: str | None) -> list[Callable[[], object]]:
     """Returns the calls for a thread. The first one creates it."""
     config: Any = {"configurable": {"thread_id": id, "checkpoint_ns": "", "user": user}}
     at_checkpoint: Any = {"configurable": {**config["configurable"], "checkpoint_id": "c"}}
@@ -29,29 +29,33 @@ def calls_of(saver: FastpacaSaver, id: str, user: str) -> list[Callable[[], obje
     ]
 
 
-def settings_of(_: str, config: Any) -> Any:
-    return {"owner": {"user": config["configurable"]["user"]}, "merge_metadata": {"user": "other"}}
+def owner_of(config: Any) -> Any:
+    return {"user": config["configurable"]["user"]}
 
 
 class Owners(unittest.TestCase):
-    def saver(self, context: Any = None, prefix: str = "") -> FastpacaSaver:
+    def saver(self, context: Any = None, prefix: str = "", **options: Any) -> FastpacaSaver:
         client = Client(URLS)
         self.addCleanup(client.close)
-        return FastpacaSaver(client, prefix=prefix, context=context)
+        return FastpacaSaver(client, prefix=prefix, context=context, **options)
 
     def test_another_user(self) -> None:
-        shared = self.saver(settings_of)
-        for saver_of in (lambda user: self.saver({"owner": {"user": user}}), lambda _: shared):
-            id = str(uuid.uuid4())
-            own = calls_of(saver_of("u7"), id, "u7")
-            own[0]()
-            for call in calls_of(saver_of("u8"), id, "u8"):
-                self.assertRaisesRegex(FastpacaError, "no chat of this user", call)
-            for call in own:
-                call()
+        saver, id = self.saver(owner=owner_of), str(uuid.uuid4())
+        own = calls_of(saver, id, "u7")
+        own[0]()
+        put, get_tuple, listed, window, put_writes, delete = calls_of(saver, id, "u8")
+        for write in (put, window, put_writes):
+            self.assertRaisesRegex(FastpacaError, "context_not_found", write)
+        self.assertEqual((get_tuple(), listed()), (None, []))
+        delete()
+        for call in calls_of(saver, id, None):
+            self.assertRaisesRegex(ValueError, "owner needs", call)
+        self.assertIsNotNone(own[1]())
+        for call in own:
+            call()
 
     def test_another_user_gets_the_id_during_a_run(self) -> None:
-        saver, id = self.saver(settings_of), str(uuid.uuid4())
+        saver, id = self.saver(owner=owner_of), str(uuid.uuid4())
         put, *_, put_writes, _ = calls_of(saver, id, "u7")
         put()
         with Client(URLS) as client:
@@ -61,22 +65,23 @@ class Owners(unittest.TestCase):
             chat.create(owner={"user": "u8"})
             while chat.info()["version"] < version:  # so that if_version holds
                 chat.append({"role": "user", "content": "Hello"})
-            self.assertRaisesRegex(FastpacaError, "no chat of this user", put_writes)
+            self.assertRaisesRegex(FastpacaError, "context_not_found", put_writes)
             self.assertEqual(chat.info()["version"], version)
 
     def test_list(self) -> None:
-        saver = self.saver(settings_of, prefix=str(uuid.uuid4()))
+        saver = self.saver(owner=owner_of, prefix=str(uuid.uuid4()))
         calls_of(saver, "1", "u7")[0]()
         for user, count in (("u7", 1), ("u8", 0)):
             self.assertEqual(len(list(saver.list({"configurable": {"user": user}}))), count)
 
-    def test_a_thread_without_an_owner(self) -> None:
+    def test_an_owner_in_the_settings_fails_a_run_also_on_an_existing_thread(self) -> None:
         id = str(uuid.uuid4())
-        calls_of(self.saver(), id, "u7")[0]()
-        saver = self.saver(settings_of)
-        with self.assertWarnsRegex(FastpacaWarning, 'lacks "user"'):
-            for call in calls_of(saver, id, "u7"):
-                call()
+        calls_of(self.saver(owner=owner_of), id, "u7")[0]()
+        saver = self.saver(lambda _, config: {"owner": owner_of(config)})
+        _, get_tuple, listed, *_, delete = calls_of(saver, id, "u8")
+        put_new = calls_of(saver, str(uuid.uuid4()), "u8")[0]
+        for call in (get_tuple, listed, delete, put_new):
+            self.assertRaisesRegex(TypeError, "for_owner", call)
 
     def test_free_text_requests_no_preview(self) -> None:
         saver, id = self.saver(), str(uuid.uuid4())
@@ -85,11 +90,12 @@ class Owners(unittest.TestCase):
         self.assertIsNone(saver.get_tuple({"configurable": {"thread_id": id}}))
 
     def test_a_function_may_expect_the_config_of_a_run(self) -> None:
-        saver, id = self.saver(settings_of), str(uuid.uuid4())
+        saver = self.saver(lambda _, config: {"metadata": owner_of(config)})
+        id = str(uuid.uuid4())
         calls_of(saver, id, "u7")[0]()
         for preview in (True, {"dry_run": True}, {"preview": True}, {"preview": "true"}):
             self.assertRaisesRegex(TypeError, "has sent nothing", saver.delete_thread, id, preview)
-        self.assertRaises(FastpacaError, saver.delete_thread, id, {"owner": {"user": "u8"}})
+        saver.delete_thread(id, {"owner": {"user": "u8"}})
         self.assertIsNotNone(saver.get_tuple({"configurable": {"thread_id": id}}))
         saver.delete_thread(id)
         self.assertIsNone(saver.get_tuple({"configurable": {"thread_id": id}}))
@@ -110,46 +116,14 @@ class Owners(unittest.TestCase):
         chat_graph(self.saver(context)).invoke({"messages": ["Hi"]}, config)
         self.assertEqual(context.call_count, 1)
 
-    def test_a_config_may_have_a_value_that_is_neither_true_nor_false(self) -> None:
-        table = mock.MagicMock()
-        table.__bool__.side_effect = ValueError  # as a DataFrame does
-        config: Any = {"configurable": {"thread_id": str(uuid.uuid4()), "table": table}}
-        graph = chat_graph(self.saver(lambda *_: {"ttl_seconds": 3600}))
-        self.assertEqual(len(graph.invoke({"messages": ["Hi"]}, config)["messages"]), 2)
-
     def test_a_function_may_hand_the_settings_of_each_thread_over_once(self) -> None:
         pending: dict[str, Any] = {}
-        for place in ("metadata", "owner"):
-            saver = self.saver(lambda id, _: pending.pop(id))
-            for id in (str(uuid.uuid4()), str(uuid.uuid4())):
-                pending[id] = {place: {"user": "u7"}, "ttl_seconds": 3600}
-                put, get_tuple, *_ = calls_of(saver, id, "u7")
-                for call in (get_tuple, put, get_tuple, put):
-                    call()
-                with Client(URLS) as client:
-                    info = client.context(id).info()
-                self.assertEqual((info["metadata"], info["ttl_seconds"]), ({"user": "u7"}, 3600))
-
-    def test_a_new_saver_checks_its_first_call(self) -> None:
-        id = str(uuid.uuid4())
-        calls_of(self.saver(settings_of), id, "u7")[0]()
-        for n in range(6):
-            call = calls_of(self.saver(settings_of), id, "u8")[n]
-            self.assertRaisesRegex(FastpacaError, "no chat of this user", call)
-
-    def test_a_call_without_a_user_does_not_end_the_checks(self) -> None:
-        def lenient(id: str, config: Any) -> Any:
-            return settings_of(id, config) if config["configurable"].get("user") else {}
-
-        id = str(uuid.uuid4())
-        calls_of(self.saver(settings_of), id, "u7")[0]()
-        for context in (settings_of, lenient):
-            saver = self.saver(context)
-            saver.get_tuple({"configurable": {"thread_id": id}})
-            nobody = {"configurable": {"thread_id": id, "user": None}}
-            if context is lenient:
-                saver.get_tuple(nobody)
-            else:
-                self.assertRaisesRegex(ValueError, "owner needs a value", saver.get_tuple, nobody)
-            for call in calls_of(saver, id, "u8"):
-                self.assertRaisesRegex(FastpacaError, "no chat of this user", call)
+        saver = self.saver(lambda id, _: pending.pop(id))
+        for id in (str(uuid.uuid4()), str(uuid.uuid4())):
+            pending[id] = {"metadata": {"user": "u7"}, "ttl_seconds": 3600}
+            put, get_tuple, *_ = calls_of(saver, id, "u7")
+            for call in (get_tuple, put, get_tuple, put):
+                call()
+            with Client(URLS) as client:
+                info = client.context(id).info()
+            self.assertEqual((info["metadata"], info["ttl_seconds"]), ({"user": "u7"}, 3600))

@@ -167,7 +167,7 @@ class Thinking(unittest.TestCase):
         ):
             with self.subTest(about=about):
                 prompts = self.talk(shape=shape, about=about, judge=None).prompts
-                self.assertNotEqual(prompts[-1][0].id, "q0", "no cut")
+                self.assertNotIn("q1", [one.id for one in prompts[-1]], "no cut")
                 replies = [one for one in itertools.chain(*prompts) if one.text.startswith("R")]
                 self.assertTrue(all(map(signatures_of, replies)))
 

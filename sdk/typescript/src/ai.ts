@@ -2,14 +2,14 @@
  * Keeps the chats of the Vercel AI SDK: `useChat` in the page, `streamText` in the back end.
  *
  *     export async function POST(request: Request) {
- *       return answerChat(await request.json(), ({ args }) => streamText({ model, ...args }), { owner, tools });
+ *       return answerChat(await request.json(), ({ args }) => streamText({ model, ...args }), { client, tools });
  *     }
  *
  * The store has the conversation, so that only the newest message of a request counts. The answer
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
 import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
-import { asBegunWork, beginTurn, checksOf, clientOf, found, ownershipOf, serverOwnerOf, transportOf, withBudget, type AdapterOptions, type OwnNames } from './adapters/common.js';
+import { asBegunWork, beginTurn, checksOf, found, ownedClientOf, serverOwnerOf, transportOf, withBudget, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai/answer.js';
 import { streamOf, toChunks } from './ai/chunks.js';
 import { noteLoad } from './ai/erased.js';
@@ -23,10 +23,10 @@ import { Chat, open, refuse, type Turn } from './ai/turn.js';
 import { detachCutOff } from './ai/unfinished.js';
 import { rejectDryRun, rejectPreview } from './checks.js';
 import { FastpacaError } from './errors.js';
-import { notOwned, requireOwner, withOwnerFields } from './owner.js';
+import { notOwned } from './owner.js';
 import { forPin, isPinned, pin, pinAtUpsert } from './pin.js';
 import { preconditionsIn } from './restrictions.js';
-import type { ContextConfig, Owner } from './types.js';
+import type { ContextConfig } from './types.js';
 
 export type { Answer, AnswerInput, Answerer, ModelArguments } from './ai/answer.js';
 export type { PrepareStep } from './ai/steps.js';
@@ -37,13 +37,7 @@ const HIDES_SYSTEM =
   'loadChat has left out a system message, because the call has an owner; ' +
   'pass includeSystem: false if the messages are for a browser, or true if they are for the model';
 
-export interface ChatOptions extends AdapterOptions {
-  /**
-   * Metadata that the user's chats have, such as `{ user: 'u7' }`. A new chat gets it. A chat with
-   * other values does not exist for this call: ids come from the browser. A field may be null if
-   * another has a value.
-   */
-  owner?: Owner;
+export interface ChatOptions extends AdapterOptions, OwnerOption {
   /**
    * Whether `loadChat` returns system messages: false for a browser, true for a model's input. Give
    * `saveChat` the same value, so that it keeps the hidden ones. Default: false with a client from `forOwner`, or an `owner`
@@ -70,7 +64,7 @@ export interface ChatRequest<M extends UIMessage = UIMessage> {
 export interface AnswerOptions<T extends ToolSet = ToolSet> extends ChatOptions {
   /**
    * The part of the budget for earlier messages that match the question, from all chats of the owner.
-   * The option `owner` must have exactly one field for it. Only `args` has their quotation. Default: 0
+   * Only `args` has their quotation. Default: 0
    */
   recallTokens?: number;
   /** The model's tools. `args` has them, and their `toModelOutput` converts the stored results. */
@@ -92,43 +86,19 @@ const NAMES: OwnNames<AnswerOptions & Record<'limit' | 'replace' | 'seen', unkno
   limit: 1, replace: 1, seen: 1,
 };
 
-async function chatOf(method: string, id: string, options: ChatOptions, { active = false, hasReply = false, reads = false, honored = {} } = {}): Promise<Chat> {
-  const { owner } = options;
-  if (owner !== undefined) requireOwner(owner, { allowsNull: true });
-  const client = clientOf(method, options, { ...NAMES, ...honored });
-  const context = await client.context(id);
-  const read = () => found(context.info(forPin()));
-  const ownership = ownershipOf(method, client, options);
-  const info = (ownership || reads) && (await (hasReply ? asBegunWork(context, read) : read()));
-  if (info) {
-    ownership?.check(info, { active });
-    pin(context, info, ownership?.fields ?? {});
-  }
-  return new Chat(client, context);
+async function chatOf(method: string, id: string, options: ChatOptions, honored = {}): Promise<Chat> {
+  const client = ownedClientOf(method, options, { ...NAMES, ...honored });
+  return new Chat(client, await client.context(id));
 }
 
-/** Ties a run to its chat if no request has named that: the question has created it for an owner. */
-async function ensurePinned({ client, context }: Chat, options: ChatOptions): Promise<void> {
-  if (isPinned(context)) return;
-  const ownership = ownershipOf('answerChat', client, options);
-  const info = await context.info(forPin());
-  if (ownership && !ownership.admits(info)) throw notOwned();
-  pin(context, info, ownership?.fields ?? {});
+/** Returns the settings of a new chat. */
+function creation({ context, budgetTokens }: ChatOptions): ContextConfig | undefined {
+  return withBudget(context, budgetTokens);
 }
 
-/** Returns the settings of a new chat. `chatOf` has checked the owner, so the writes need not. */
-function creation(method: string, chat: Chat, options: ChatOptions): ContextConfig | undefined {
-  const { context, budgetTokens } = options;
-  const ownership = ownershipOf(method, chat.client, options);
-  return withBudget(ownership ? withOwnerFields(context, ownership.fields) : context, budgetTokens);
-}
-
-/**
- * Is `chatOf` for a call that writes nothing. With a client from `forOwner`, it would take another user's chat for a new
- * one. It fails instead, as with the option `owner`.
- */
+/** Is `chatOf` for a call that writes nothing. It fails for another user's chat, which would pass for a new one. */
 async function shownChatOf(method: string, id: string, options: ChatOptions, { active = false } = {}): Promise<Chat> {
-  const chat = await chatOf(method, id, options, { active });
+  const chat = await chatOf(method, id, options);
   if (!serverOwnerOf(chat.client)) return chat;
   const info = await found(chat.context.info());
   if (info && active && info.status !== 'active') throw notOwned();
@@ -181,7 +151,7 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   const hasReply = messages.at(-1)?.role === 'assistant';
   const preconditions = preconditionsIn(options);
   // Without `replace` they apply only if the save removes messages, so they still cause a warning.
-  const chat = await chatOf('saveChat', name, options, { hasReply, honored: replace ? preconditions : {} });
+  const chat = await chatOf('saveChat', name, options, replace ? preconditions : {});
   const checkPreconditions = checksOf(chat.context).restriction('saveChat', preconditions);
   const restriction = async () => {
     rejectPreview('saveChat', options);
@@ -190,7 +160,7 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   // Other fields are harmless: the first argument may be a whole request, or the event of `onFinish`.
   const misplaced = ['owner', 'replace'].filter(option => option in others && !(option in options));
   for (const option of misplaced) checksOf(chat.context).warn('saveChat', `ignores "${option}" in its first argument; pass it in the second`);
-  const write = () => save(chat, messages, { config: creation('saveChat', chat, options), replace, keepSystem, restriction });
+  const write = () => save(chat, messages, { config: creation(options), replace, keepSystem, restriction });
   await (hasReply ? asBegunWork(chat.context, write) : write());
 }
 
@@ -203,20 +173,23 @@ export async function answerChat<M extends UIMessage = UIMessage, T extends Tool
   answer: (input: AnswerInput<M, T>) => Answer | Promise<Answer>,
   options: AnswerOptions<T> = {},
 ): Promise<Response> {
-  const reading = readingOf(options, serverOwnerOf(options.client));
+  const reading = readingOf(options, options.owner ?? serverOwnerOf(options.client));
   return orRefuse(options, async () => {
     const { id, message, again } = newest(request);
     // An edit or a regenerate removes the later messages.
     if (again) rejectDryRun('answerChat', options);
-    // A run needs the incarnation even without an owner, which the application may check itself.
+    const chat = await chatOf('answerChat', id, options);
+    const { context } = chat;
+    // The run writes only to the chat that it begins in. The write of a new question names that one.
     const isNewQuestion = message.role === 'user' && !again;
-    const chat = await chatOf('answerChat', id, options, { reads: !isNewQuestion });
-    if (isNewQuestion && !ownershipOf('answerChat', chat.client, options)) pinAtUpsert(chat.context);
+    if (isNewQuestion) pinAtUpsert(context);
+    else pin(context, await found(context.info(forPin())));
     const removed = request.trigger === 'regenerate-message' ? await chat.seqsFrom(message.id) : undefined;
-    const opened = await open(chat, message, again, creation('answerChat', chat, options), reading);
+    const opened = await open(chat, message, again, creation(options), reading);
     if ('running' in opened) return (await follow(chat, opened.running)) ?? answerChat(request, answer, options);
     if ('answered' in opened) return respond(streamOf(toChunks(opened.answered)));
-    await ensurePinned(chat, options);
+    // An edited question may have created the chat.
+    if (!isPinned(context)) pin(context, await context.info(forPin()));
     await warnIfPageIsAhead(chat, request, opened.turn);
     const writer = new AnswerWriter(chat, { ...opened.turn, removed }, options.onError ?? console.error, reading, options);
     const written = writer.write(await writer.begin(answer));

@@ -4,7 +4,7 @@
  */
 import { Deletions } from './deletions.js';
 import { CONFIG, DESTRUCTIVE, OPTIONS, SETTINGS, type Method } from './option-names.js';
-import { requireGivenOwner, type Warn } from './owner.js';
+import { rejectOwnerIn, requireOwner } from './owner.js';
 import { erases, isHonored, lacksValue, narrowFilter, rejectFlag, requireFilterValues, requireValues, restrictionOf, withIfVersion } from './restrictions.js';
 import { fold, rightSpelling } from './spelling.js';
 import type { CallOptions } from './transport.js';
@@ -17,9 +17,8 @@ interface Owned {
   metadata?: Fields;
 }
 
-const EXAMPLE = "as in owner: { user: 'u7' }";
-/** The methods that change the settings of an existing conversation. All others check and store the `owner` in theirs. */
-const IGNORES_OWNER: Method[] = ['context', 'update'];
+/** The methods whose settings may name an owner. */
+const CREATING: Method[] = ['create', 'getOrCreate'];
 /** Matches the folded names, other than `dryRun`, that request a preview. */
 const PREVIEW = /^(is)?(dry(run)?|preview|simulate|simulation|pretend|whatif|noop)(only|mode)?$|^(check|count|list|test|validate)only$/;
 /** Matches how a query string or a variable turns a flag on. */
@@ -45,7 +44,9 @@ export class Checks {
 
   /** Like `options`, for the settings of a conversation. */
   settings<T extends ContextConfig | undefined>(method: Method, given: T): T {
-    const names = IGNORES_OWNER.includes(method) ? SETTINGS : { ...SETTINGS, owner: 1 };
+    const acceptsOwner = CREATING.includes(method);
+    if (!acceptsOwner) rejectOwnerIn(method, given);
+    const names = acceptsOwner ? { ...SETTINGS, owner: 1 } : SETTINGS;
     // The result of `info` is valid as settings. Its counters mean nothing here, but its `ttl_seconds` does.
     const isInfo = isObject(given) && 'last_seq' in given;
     const isCounter = (name: string) => isInfo && !rightSpelling(name, [...Object.keys(SETTINGS), 'owner']);
@@ -58,7 +59,9 @@ export class Checks {
       if (given) this.warn(method, `ignores a ${typeof given} in place of its options; pass an object`);
       return given;
     }
-    requireGivenOwner(given);
+    // The owner of a saver may be a function.
+    if ('owner' in given && typeof given.owner !== 'function') requireOwner(given.owner);
+    rejectOwnerIn(method, given.context);
     const unknown = Object.keys(given).filter(name => !Object.hasOwn(names, name));
     if (unknown.length === 0) return given;
     for (const name of unknown) {
@@ -74,7 +77,6 @@ export class Checks {
   /** Checks the options of an adapter: its own `names`, and a client or the settings for one. */
   adapter(method: string, given: Fields, names: object): void {
     this.known(method, given, { ...names, client: 1, ...CONFIG });
-    requireGivenOwner(given.context);
     // In place of a missing client from `forOwner`, the adapter would make one that reaches all users.
     requireValues(method, given, ['client']);
     if (!given.client) return;
@@ -108,7 +110,7 @@ export class Checks {
     const metadata = this.filter('createToken', given);
     // The server rejects both together, but programs spread their adapter's options beside `contexts`.
     if (given.owner && given.contexts !== undefined) {
-      this.warn('createToken', 'ignores "owner" beside "contexts"; check their owner with get(), or leave out "contexts"');
+      this.warn('createToken', 'ignores "owner" beside "contexts"; check their owner first, or leave out "contexts"');
       return given.metadata;
     }
     return metadata;
@@ -132,11 +134,7 @@ export class Checks {
 
   /** Returns the check that must precede a call which erases in one conversation, if its options need one. */
   restriction(method: string, options: CallOptions | undefined): ReturnType<typeof restrictionOf> {
-    return restrictionOf(method, options, this.warner(method), this.deletions);
-  }
-
-  warner(method: string): Warn {
-    return problem => this.warn(method, problem);
+    return restrictionOf(method, options, this.deletions);
   }
 
   /** Reports a problem once for each method. */
@@ -186,7 +184,7 @@ function remedy(method: string, name: string, names: string[]): string {
     if (method === 'purgeContexts' || method === 'previewPurge') return 'put it in the filter';
     if (method === 'create' || method === 'getOrCreate') return 'put it in the settings';
     if (method.startsWith('saver.')) return 'pass it to FastpacaSaver';
-    return 'check the owner with get() or getOrCreate()';
+    return 'use a client from forOwner()';
   }
   const right = rightSpelling(name, names);
   return right ? `write "${right}"` : `it accepts ${names.join(', ') || 'none'}`;
@@ -201,17 +199,9 @@ function requireFieldValues(method: string, option: string, fields: Fields | und
 
 /** Returns the metadata with the owner's fields. Fails unless the owner names a user. */
 export function withOwner({ owner, metadata }: Owned): Fields {
-  const values = isObject(owner) && !Array.isArray(owner) ? Object.values(owner) : [];
-  if (!owner || values.length === 0 || !values.every(isOwnerValue)) {
-    throw new TypeError(`owner needs a value for each field: a string, number or boolean, ${EXAMPLE}`);
-  }
+  requireOwner(owner);
   rejectConflict(owner, metadata);
   return { ...metadata, ...owner };
-}
-
-function isOwnerValue(value: unknown): boolean {
-  if (typeof value === 'string') return value !== '';
-  return typeof value === 'boolean' || Number.isFinite(value);
 }
 
 /** Compares values as text, as lists do: 7 equals '7'. */

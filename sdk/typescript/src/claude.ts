@@ -1,17 +1,16 @@
 /**
  * Keeps the sessions of the Claude Agent SDK, so that any machine can resume them.
  *
- *     const sessionStore = new FastpacaSessionStore({ owner: { user: 'u7' } });
+ *     const sessionStore = new FastpacaSessionStore({ client: store.forOwner({ user: 'u7' }) });
  *     for await (const message of query({ prompt, options: { sessionStore, sessionStoreFlush: 'eager', resume } })) { ... }
  *
  * A transcript is a context, and each of its entries a message. What the user and Claude said
  * stands there as the API has it, so that the context's window and pages can show it. The rest of
  * the entry is in `metadata.claude`.
  */
-import { asBegunWork, batches, beginTurn, claim, clientOf, collect, found, mayRead, ownershipOf, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
+import { asBegunWork, batches, beginTurn, collect, found, ownedClientOf, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
 import { join, split, type Chunked } from './claude/chunks.js';
 import type { FastpacaClient } from './client.js';
-import { requireOwner, type Ownership } from './owner.js';
 import type { ContextConfig, ContextInfo } from './types.js';
 
 /** Names a transcript, as the SDK does. One with a subpath is that of a subagent. */
@@ -65,7 +64,6 @@ export class FastpacaSessionStore {
   private readonly client: FastpacaClient;
   private readonly prefix: string;
   private readonly config: ContextConfig;
-  private readonly ownership: Ownership | undefined;
   /**
    * The ids of entries without a uuid whose append has failed: the SDK sends the same ones again.
    */
@@ -74,10 +72,8 @@ export class FastpacaSessionStore {
   private readonly appends = new Map<string, Promise<void>>();
 
   constructor(options: FastpacaSessionStoreOptions = {}) {
-    const { prefix = 'claude:', context = {}, owner } = options;
-    if (owner !== undefined) requireOwner(owner);
-    this.client = clientOf('FastpacaSessionStore', options, NAMES);
-    this.ownership = ownershipOf('FastpacaSessionStore', this.client, options);
+    const { prefix = 'claude:', context = {} } = options;
+    this.client = ownedClientOf('FastpacaSessionStore', options, NAMES);
     this.prefix = prefix;
     this.config = context;
   }
@@ -99,7 +95,6 @@ export class FastpacaSessionStore {
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const id = await this.contextId(key);
     beginTurn(this.client, id);
-    if (!(await mayRead(this.client.conversation(id), this.ownership))) return null;
     const entries = await this.entries(id);
     return entries.length > 0 ? entries.map(toEntry) : null;
   }
@@ -133,10 +128,7 @@ export class FastpacaSessionStore {
       // The session itself goes last
       ids.unshift(...all.map(({ id }) => id).filter(id => id !== ids[0]));
     }
-    for (const id of ids) {
-      const context = this.client.conversation(id);
-      if (await mayRead(context, this.ownership)) await found(context.purge());
-    }
+    for (const id of ids) await found(this.client.conversation(id).purge());
   }
 
   async listSubkeys({ projectKey, sessionId }: SessionKey): Promise<string[]> {
@@ -164,7 +156,7 @@ export class FastpacaSessionStore {
     const metadata = { ...this.config.metadata, claude_project: projectKey, claude_session: sessionId, claude_subpath: subpath };
     // A transcript mirrors an agent that is already running, whatever its last entry is.
     await asBegunWork(context, async () => {
-      const settings = await claim(context, this.ownership, { ...this.config, metadata });
+      const settings = { ...this.config, metadata };
       for (const batch of batches([...messages.values()].flatMap(split))) {
         await context.upsert(batch, { onSameId: 'skip', create: true, context: settings });
       }
@@ -205,7 +197,7 @@ export class FastpacaSessionStore {
       contexts.push(...page.contexts);
       cursor = page.next_cursor;
     } while (cursor !== null);
-    return contexts.filter(info => this.ownership?.admits(info) ?? true);
+    return contexts;
   }
 }
 

@@ -1,118 +1,51 @@
-/** Checks that a conversation is that of a user. */
+/** Owners, and the header by which the server keeps a client within one user's conversations. */
 import { FastpacaError } from './errors.js';
-import type { ContextConfig, ContextInfo, OwnedConfig, Owner } from './types.js';
+import type { Owner } from './types.js';
 
-/** Rejects an owner without a user: every conversation that lacks an owner would match it. */
-export function requireOwner(owner: Owner, { allowsNull = false } = {}): void {
-  // Null can be a value, as in { user: 'u7', org: null }, but names nobody. Undefined usually means a missing login.
-  const values: unknown[] = Object.values(owner ?? {}).filter(value => value !== null || !allowsNull);
-  if (values.length === 0 || values.some(value => value === undefined || value === null)) {
-    throw new TypeError("owner needs a value for each field, as in { user: 'u7' }; leave it out only for a call that may reach all users");
-  }
+const OWNER_HEADER = 'X-Fastpaca-Owner';
+const CHECKED_HEADER = 'X-Fastpaca-Owner-Checked';
+/** Errors that a proxy may send, or a node before it reads the header. They say nothing of a conversation. */
+const EARLY_STATUSES = [401, 403, 408, 413, 429, 431];
+
+/** Fails unless the owner names a user. A missing login must not open the conversations of all users. */
+export function requireOwner(owner: unknown): asserts owner is Owner {
+  const values = typeof owner === 'object' && !Array.isArray(owner) ? Object.values(owner ?? {}) : [];
+  if (values.length > 0 && values.every(isOwnerValue)) return;
+  throw new TypeError("owner needs a value for each field: a string, number or boolean, as in owner: { user: 'u7' }");
 }
 
-/** Fails if options or settings have an `owner` without a user, as in { owner: session?.owner }. Leaving it out means no owner. */
-export function requireGivenOwner(given: unknown): void {
-  if (!('owner' in Object(given))) return;
-  const { owner } = given as { owner: Owner };
-  // Each call judges the other types itself. A saver's owner may be a function.
-  const hasOtherType = Boolean(owner) && typeof owner !== 'object';
-  if (!hasOtherType) requireOwner(owner, { allowsNull: true });
+function isOwnerValue(value: unknown): boolean {
+  if (typeof value === 'string') return value !== '';
+  return typeof value === 'boolean' || Number.isFinite(value);
 }
 
-/**
- * Fails as for a missing conversation unless it has this owner, so that ids cannot be probed. With
- * `active`, it also fails for a deleted one.
- */
-export function checkOwner(info: ContextInfo, owner: Owner, { active = false } = {}): void {
-  if (!hasOwner(info, owner) || (active && info.status !== 'active')) throw notOwned();
+/** Fails for an `owner` among the settings of a conversation. Ignoring it would let every user in. */
+export function rejectOwnerIn(method: string, settings: unknown): void {
+  if (!('owner' in Object(settings))) return;
+  throw new TypeError(`${method}() accepts no "owner" among the settings of a conversation; use a client from forOwner({ user: 'u7' })`);
 }
 
+/** Returns the error for a deleted conversation that its user must not see. It is that of a missing one. */
 export function notOwned(): FastpacaError {
   return new FastpacaError('no chat of this user has this id', { status: 404, code: 'context_not_found' });
 }
 
-/** Reports whether a conversation is that of this user. */
-export function hasOwner({ metadata }: ContextInfo, owner: Owner): boolean {
-  return Object.entries(owner).every(([name, value]) => ownerValue(metadata?.[name]) === ownerValue(value));
+/** Returns the value of the header. It is ASCII, because fetch sends other text as Latin-1 or not at all. */
+export function encodeOwner(owner: Owner): string {
+  return JSON.stringify(owner).replace(/[^ -~]/g, unit => '\\u' + unit.charCodeAt(0).toString(16).padStart(4, '0'));
 }
 
-/** An integer equals its decimal string, as in lists. One above 2^53 may have been rounded to another user's id. */
-function ownerValue(value: unknown): unknown {
-  return Number.isSafeInteger(value) ? String(value) : value;
+/** Returns the headers with this owner, which no option of a call or of the client replaces. */
+export function withOwnerHeader(headers: Record<string, string>, owner: string): Record<string, string> {
+  const others = Object.entries(headers).filter(([name]) => name.toLowerCase() !== OWNER_HEADER.toLowerCase());
+  return { ...Object.fromEntries(others), [OWNER_HEADER]: owner };
 }
 
-/** Returns the settings of a new conversation, with the owner moved into the metadata. */
-export function withOwnerFields(given: OwnedConfig | undefined, owner: Owner): ContextConfig {
-  const { owner: _, ...settings } = given ?? {};
-  settings.metadata = { ...settings.metadata, ...owner };
-  // The server applies it last, so it could replace the owner.
-  const merged = Object.entries(settings.mergeMetadata ?? {});
-  const kept = merged.filter(([name]) => !Object.hasOwn(owner, name));
-  if (kept.length < merged.length) settings.mergeMetadata = Object.fromEntries(kept);
-  return settings;
-}
-
-export function isOwner(value: unknown): value is Owner {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length > 0;
-}
-
-/** Reports a problem of one method. */
-export type Warn = (problem: string) => void;
-
-/**
- * The owner that a call names. A conversation must have the `required` fields, which come from the option
- * `owner`. The `stated` ones come from elsewhere, such as `context`. Conversations that earlier releases
- * created that way may lack them, so only another value fails.
- */
-export class Ownership {
-  private readonly stated: [name: string, value: unknown][];
-
-  constructor(
-    readonly required: Owner | undefined,
-    stated: Owner | undefined,
-    private readonly warn: Warn,
-  ) {
-    this.stated = Object.entries(stated ?? {}).filter(([name]) => !Object.hasOwn(required ?? {}, name));
-  }
-
-  /** Returns undefined if a call names no owner, neither in its option nor in its settings. */
-  static of(owner: Owner | undefined, settings: OwnedConfig | undefined, warn: Warn): Ownership | undefined {
-    requireGivenOwner(settings);
-    const stated = settings?.owner;
-    if (isOwner(stated)) return new Ownership(owner, stated, warn);
-    if (stated !== undefined) warn("cannot check context.owner, which names nobody; pass fields, as in { user: 'u7' }");
-    return owner === undefined ? undefined : new Ownership(owner, undefined, warn);
-  }
-
-  get fields(): Owner {
-    return { ...(Object.fromEntries(this.stated) as Owner), ...this.required };
-  }
-
-  /** Reports whether the call may use this conversation. */
-  admits(info: ContextInfo): boolean {
-    return hasOwner(info, this.required ?? {}) && !this.namesAnother(info);
-  }
-
-  /** Fails unless the call may use this conversation. `active` is as for `checkOwner`, and applies to a required owner. */
-  check(info: ContextInfo, { active = false } = {}): void {
-    if (this.required) checkOwner(info, this.required, { active });
-    this.checkStated(info);
-  }
-
-  checkStated(info: ContextInfo): void {
-    if (this.namesAnother(info)) throw notOwned();
-    for (const [name, value] of this.stated) {
-      if (value === null || info.metadata?.[name] != null) continue;
-      this.warn(`cannot check the owner of a chat whose metadata lacks "${name}", and lets every user in; add it with updateMetadata()`);
-    }
-  }
-
-  private namesAnother(info: ContextInfo): boolean {
-    return this.stated.some(([name, value]) => {
-      const stored: unknown = info.metadata?.[name];
-      // The id of a database driver is an object, which is stored as its JSON.
-      return stored != null && JSON.stringify(ownerValue(stored)) !== JSON.stringify(ownerValue(value));
-    });
-  }
+/** Fails unless a response confirms the header, or is an error that needs no confirmation. */
+export function requireChecked(call: string, { status, headers }: Response): void {
+  const isRedirect = status === 0 || (status >= 300 && status < 400);
+  if (isRedirect || status >= 500 || EARLY_STATUSES.includes(status) || headers.get(CHECKED_HEADER) === 'true') return;
+  const message = `${call}: the server did not check the owner; upgrade the server, and let proxies pass ${OWNER_HEADER} and ${CHECKED_HEADER} on: 501 Not Implemented`;
+  // The response's own status could pass for a missing conversation, or for a reason to retry.
+  throw new FastpacaError(message, { status: 501, code: 'unexpected_answer' });
 }

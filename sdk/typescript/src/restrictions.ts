@@ -5,10 +5,10 @@
 import type { Context } from './context.js';
 import type { Deletions } from './deletions.js';
 import { FastpacaError, hasCode } from './errors.js';
-import { Ownership, isOwner, requireGivenOwner, type Warn } from './owner.js';
+import { requireOwner } from './owner.js';
 import { fold } from './spelling.js';
 import type { CallOptions } from './transport.js';
-import type { ContextInfo, Owner } from './types.js';
+import type { ContextInfo } from './types.js';
 
 type Fields = Record<string, any>;
 type Test = (info: ContextInfo, value: any) => boolean;
@@ -36,7 +36,6 @@ const EDITS = ['compact', 'rewrite', 'remove'];
 const VERSIONED = [...EDITS, 'purge', 'purgeMessage', 'purgeSummary'];
 const SOFT_DELETES = ['delete', 'deleteContext'];
 const ERASING = [...VERSIONED, ...SOFT_DELETES, 'purgeContexts', 'deleteThread', 'saveChat'];
-const REVERSIBLE = [...EDITS, ...SOFT_DELETES];
 /** A filter selects whole conversations. The purge of one message would change what it selects for the next. */
 const FILTERED = [...SOFT_DELETES, 'purge'];
 /** These select conversations by the fields of a filter. */
@@ -96,48 +95,15 @@ export function preconditionsIn(options: object): Fields {
   return Object.fromEntries(entriesOf(options).filter(([name]) => PRECONDITIONS.has(fold(name))));
 }
 
-/** Returns the owners in the options. */
-function ownersIn(method: string, options: Fields | undefined): unknown[] {
-  requireGivenOwner(options);
-  requireGivenOwner(options?.['context']);
-  // The settings of a rewrite are those of a write, which has its own check.
-  const inSettings: unknown = method === 'rewrite' ? undefined : options?.['context']?.owner;
-  return [options?.['owner'], inSettings].filter(owner => owner != null);
-}
-
-function requireFields(method: string, owner: unknown): asserts owner is Owner {
-  if (!isOwner(owner)) throw new TypeError(`${method}() cannot check this owner, and has sent nothing; write owner: { user: 'u7' }`);
-}
-
-/** Returns the owners that one conversation must have. */
-function ownersOfOne(method: string, options: Fields | undefined, warn: Warn): Owner[] {
-  const owners: Owner[] = [];
-  for (const given of ownersIn(method, options)) {
-    if (typeof given !== 'object' && REVERSIBLE.includes(method)) {
-      warn("cannot check this owner, and lets every user in; write owner: { user: 'u7' }");
-      continue;
-    }
-    requireFields(method, given);
-    owners.push(given);
-  }
-  return owners;
-}
-
 /**
  * Returns a check to run before a call erases in one conversation, or undefined if the options need none.
  * The check takes a request of its own, so a write between the two goes unnoticed.
  * It returns false for a missing conversation if the call has a result for one, and fails otherwise.
  */
-export function restrictionOf(
-  method: string,
-  options: CallOptions | undefined,
-  warn: Warn,
-  deletions: Deletions,
-): ((context: Context) => Promise<boolean>) | undefined {
-  const owners = ownersOfOne(method, options, warn);
+export function restrictionOf(method: string, options: CallOptions | undefined, deletions: Deletions): ((context: Context) => Promise<boolean>) | undefined {
   const isForServer = (name: string) => VERSIONED.includes(method) && fold(name) === 'ifversion';
   const conditions = entriesOf(options).filter(([name]) => testOf(method, name) && !isForServer(name));
-  if (owners.length === 0 && conditions.length === 0) return undefined;
+  if (conditions.length === 0) return undefined;
   const { signal, timeoutMs, headers, create }: Fields = options!;
   return async context => {
     let info: ContextInfo;
@@ -149,7 +115,6 @@ export function restrictionOf(
       if (allowsMissing && hasCode(error, 'context_not_found')) return false;
       throw error;
     }
-    for (const owner of owners) new Ownership(undefined, owner, warn).check(info);
     // A sweep's own soft delete must not fail its filter, unless that selects deleted conversations.
     const selectsDeleted = conditions.some(([name, value]) => fold(name) === 'status' && value !== 'active');
     const listed = selectsDeleted ? info : deletions.undo(info);
@@ -200,7 +165,7 @@ export function addedMetadata(filter: Fields, options: unknown): Fields | undefi
       added[name] = value;
     }
   }
-  return isOwner(added) ? added : undefined;
+  return Object.keys(added).length > 0 ? added : undefined;
 }
 
 /**
@@ -226,19 +191,16 @@ function selectsAny(filter: Fields): boolean {
   return filter?.['owner'] !== undefined || filter?.['metadata'] !== undefined || filter?.['updatedBefore'] !== undefined;
 }
 
-/** Returns the filter of a purge, narrowed to the owners in its options. */
+/** Returns the filter of a purge, narrowed to the owner in its options. */
 export function narrowFilter(method: string, filter: Fields, options: Fields | undefined): Fields {
-  const owners: Owner[] = [];
-  for (const owner of ownersIn(method, options)) {
-    requireFields(method, owner);
-    owners.push(owner);
-  }
-  if (owners.length === 0) return filter;
+  const owner: unknown = options?.['owner'];
+  if (owner === undefined) return filter;
+  requireOwner(owner);
   // An owner must not turn a filter that selects nothing into a purge.
   if (!selectsAny(filter)) throw new TypeError(`${method}() has no option "owner", and has sent nothing; put it in the filter, as in ${method}({ owner })`);
-  if ('owner' in filter && !isOwner(filter['owner'])) return filter; // its own check fails
+  if ('owner' in filter) requireOwner(filter['owner']);
   const fields: Fields = { ...filter['owner'] };
-  for (const [name, value] of owners.flatMap(owner => Object.entries(owner))) {
+  for (const [name, value] of Object.entries(owner)) {
     if (name in fields && String(fields[name]) !== String(value)) {
       throw new TypeError(`${method}() has two owners with different values for "${name}", and has sent nothing; set it only in the filter`);
     }

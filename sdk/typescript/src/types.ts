@@ -60,18 +60,12 @@ export interface ContextConfig {
   id?: string;
 }
 
-/**
- * Metadata that names the user whose conversation it is, such as `{ user: 'u7' }`. `client.get` and the adapter
- * for the AI SDK accept null in a field if another has a value. Other calls take null for a missing login, and throw.
- */
+/** Metadata that names the user whose conversation it is, such as `{ user: 'u7' }`. Null stands for a missing login, so calls throw. */
 export type Owner = Record<string, string | number | boolean | null>;
 
 /** Settings for `create` and `getOrCreate`. */
 export interface OwnedConfig extends ContextConfig {
-  /**
-   * A new conversation gets this metadata. If an existing one has other values, `getOrCreate` fails with
-   * `context_not_found`. Set it when the id comes from a browser.
-   */
+  /** A new conversation gets this metadata. With `getOrCreate`, the handle then acts for this user, like one from `forOwner`. */
   owner?: Owner;
 }
 

@@ -38,7 +38,7 @@ export class Classifier {
 
   /**
    * Makes all calls to a conversation begun work while `task` runs. Storing a reply may take calls
-   * that do not show it, such as the check of the owner, or the write of a checkpoint.
+   * that do not show it, such as the write of a checkpoint.
    */
   async asBegunWork<T>(id: string, task: () => Promise<T>): Promise<T> {
     const context = encodeURIComponent(id);

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._json import plain
-from ._owner import stated_owner
+from ._owner import reject_owner_in
 from ._warnings import Warnings
 from .types import Settings
 
@@ -44,25 +44,15 @@ class Checks:
         """Warns of unknown settings. They are still sent, since a newer server may know them."""
         if not isinstance(given, Mapping):
             return
+        reject_owner_in(given)
         # The result of `info` is valid as settings, although it also has counters.
         is_info = "last_seq" in given
         for name in map(str, given):
-            if name == "owner":
-                stated_owner(given)  # fails without a user
-                problem = '"owner" is ignored here; pass it to create, get or get_or_create'
-            elif name in _SETTINGS or name == "id" or is_info:
+            if name in _SETTINGS or name == "id" or is_info:
                 continue
-            else:
-                problem = f'there is no setting "{name}"; {_remedy(name)}'
+            problem = f'there is no setting "{name}"; {_remedy(name)}'
             # The server's report of this name has the same topic, so it adds no second warning.
             self._warnings.once(problem, topic=name)
-
-    def owner_in(self, settings: object) -> dict[str, object]:
-        """Returns the owner in the settings of a write or an adapter. It is empty without one."""
-        owner = stated_owner(settings)
-        if not owner and isinstance(settings, Mapping) and "owner" in settings:
-            self._warnings.once(f'"owner" in the settings names nobody; pass fields, {_EXAMPLE}')
-        return owner
 
     def creation(self, owner: Fields, settings: Settings) -> Settings:
         """Returns the settings of `create`, with the owner in their metadata."""

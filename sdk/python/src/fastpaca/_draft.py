@@ -8,7 +8,7 @@ from typing import Any
 
 from ._json import plain
 from ._network import Job
-from ._request import Request, request
+from ._request import request
 from ._transport import Transport
 from ._work import begun_work
 from .errors import FastpacaError
@@ -27,8 +27,6 @@ FOLLOWED = 0.05
 RETRY = 1.0
 
 Append = Callable[..., Coroutine[Any, Any, Appended]]
-#: Takes the place of `Transport.call`.
-Call = Callable[[Request, float, str], Coroutine[Any, Any, Any]]
 
 
 class AsyncDraft:
@@ -39,13 +37,7 @@ class AsyncDraft:
     """
 
     def __init__(
-        self,
-        transport: Transport,
-        path: str,
-        key: str,
-        timeout: float,
-        append: Append,
-        call: Call | None = None,
+        self, transport: Transport, path: str, key: str, timeout: float, append: Append
     ) -> None:
         self.key = key
         self.error: FastpacaError | None = None
@@ -53,7 +45,6 @@ class AsyncDraft:
         self._path = path
         self._timeout = timeout
         self._append = append
-        self._call = call or transport.call
         self._text: list[str] = []
         self._bytes = bytearray()
         self._chunks: list[Mapping[str, object]] = []
@@ -179,7 +170,7 @@ class AsyncDraft:
         body = {"offset": self._offset, "ttl_ms": ttl_ms, **piece}
         try:
             sent = request("POST", self._path, body=body)
-            state = await self._call(sent, timeout, "offset")
+            state = await self._transport.call(sent, timeout, "offset")
         except FastpacaError as error:
             if error.code == "draft_ended":
                 self._stopped = not self._ended

@@ -12,8 +12,8 @@ from .errors import FastpacaError
 #: A current server ignores these too: for a token with the scope "view", or in a page of the log.
 _CONDITIONAL = ("incarnation", "state", "format", "limit", "before_seq")
 #: "..." stands for further names. Only writes need the incarnation, so a token that may only view
-#: misses nothing. The client itself checks an owner in the settings of a write.
-_HARMLESS = ("", "...", "incarnation", "owner")
+#: misses nothing.
+_HARMLESS = ("", "...", "incarnation")
 
 
 def ignored_in(request: Request, response: httpx.Response) -> list[str]:

@@ -275,7 +275,7 @@ class Client:
         """Returns a user's conversation. It creates none.
 
         `owner` is metadata such as `{"user": "u7"}`. A conversation that is missing, deleted or
-        another user's raises "context_not_found".
+        another user's raises "context_not_found". The handle is one from `for_owner`.
         """
         return Context(run(self._core.get(id, owner)))
 
@@ -285,7 +285,7 @@ class Client:
         """Returns the conversation with this id, and creates it with these settings if needed.
 
         An existing conversation is never changed, so this is safe to call on every request.
-        With `owner`, such as `{"user": "u7"}`, another user's one raises "context_not_found".
+        With `owner`, such as `{"user": "u7"}`, the handle is one from `for_owner`.
         """
         return Context(run(self._core.get_or_create(id, owner=owner, **settings)))
 

@@ -47,8 +47,7 @@ class Work(NamedTuple):
 def begun_work() -> Iterator[None]:
     """Makes all calls of this thread or task begun work.
 
-    Storing a reply may take calls that do not show it, such as the check of the owner, or the
-    write of a checkpoint.
+    Storing a reply may take calls that do not show it, such as the write of a checkpoint.
     """
     token = _is_begun.set(True)
     try:

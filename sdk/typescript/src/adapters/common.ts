@@ -2,10 +2,9 @@
 import { Checks } from '../checks.js';
 import { FastpacaClient } from '../client.js';
 import type { AppendOptions, Context, WindowOptions } from '../context.js';
-import { FastpacaError, hasCode } from '../errors.js';
+import { FastpacaError } from '../errors.js';
 import { stringify } from '../json.js';
 import { CONFIG, type Names } from '../option-names.js';
-import { Ownership, requireOwner, withOwnerFields } from '../owner.js';
 import { Transport, environment, type FastpacaClientConfig } from '../transport.js';
 import type { AppendBatchResponse, ContextConfig, ContextWindow, Owner, TurnRecord } from '../types.js';
 
@@ -28,6 +27,12 @@ export function clientOf(method: string, options: AdapterOptions, names: object,
   const client = options.client ?? new FastpacaClient({ ...config, apiKey, baseUrl: options.baseUrl ?? url });
   checksOf(client).adapter(method, options, names);
   return client;
+}
+
+/** Is `clientOf`, limited to the owner in the options. */
+export function ownedClientOf(method: string, options: AdapterOptions & OwnerOption, names: object): FastpacaClient {
+  const client = clientOf(method, options, names);
+  return options.owner === undefined ? client : client.forOwner(options.owner);
 }
 
 /** Returns the transport, unless a program has passed a fake or mock, which only imitates the public methods. */
@@ -63,51 +68,8 @@ export function beginTurn(client: FastpacaClient, id: string): void {
 }
 
 export interface OwnerOption {
-  /**
-   * The user whose chat it is, such as `{ user: 'u7' }`. A new chat gets this metadata. Calls for a
-   * chat with other values fail with `context_not_found`.
-   */
+  /** The user whose chat it is, such as `{ user: 'u7' }`. Short for `client: client.forOwner(owner)`. */
   owner?: Owner;
-}
-
-/** Returns the owner that an adapter was given, as its option or in its `context`. */
-export function ownershipOf(method: string, client: FastpacaClient, { owner, context }: OwnerOption & { context?: ContextConfig }): Ownership | undefined {
-  return Ownership.of(owner, context, checksOf(client).warner(method));
-}
-
-/** Fails for another user's conversation. Returns false if the check has found that there is none. */
-export async function mayRead(context: Context, ownership: Ownership | undefined): Promise<boolean> {
-  if (!ownership) return true;
-  if (ownership.required !== undefined) requireOwner(ownership.required);
-  const info = await found(context.info());
-  if (info) ownership.check(info);
-  return info !== undefined;
-}
-
-/** Fails for another user's conversation. Returns the settings for a write that may create it. */
-export async function claim(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<ContextConfig | undefined> {
-  if (!ownership) return config;
-  try {
-    return await createAsOwner(context, ownership, config);
-  } catch (error) {
-    if (ownership.required !== undefined || !hasCode(error, 'forbidden')) throw error;
-    // A token may write without the right to read or create. The write warns of the owner in these settings.
-    return config;
-  }
-}
-
-/** Creates the conversation unless it exists, checks its owner, and returns the settings with that owner. */
-async function createAsOwner(context: Context, ownership: Ownership, config: ContextConfig | undefined): Promise<ContextConfig> {
-  const settings = withOwnerFields(config, ownership.fields);
-  const { required } = ownership;
-  ownership.checkStated(await context.getOrCreate(required ? { ...settings, owner: required } : settings));
-  return settings;
-}
-
-/** Creates the conversation unless it exists. Fails for another user's. */
-export async function ensure(context: Context, ownership: Ownership | undefined, config: ContextConfig | undefined): Promise<void> {
-  if (ownership) await createAsOwner(context, ownership, config);
-  else await context.getOrCreate(config);
 }
 
 /** Returns what a call answers, or undefined where the conversation or message does not exist. */

@@ -14,21 +14,14 @@ export const QUOTATION_SEQ = -1;
 const QUOTATION_ID = 'fastpaca_quotation';
 const QUOTATION_START = 'Earlier messages that may be relevant.';
 
-const NEEDS_ONE_FIELD =
-  'recallTokens needs an owner with exactly one field, because recall searches all chats that have its value; ' +
-  "pass one that is unique among all users, such as { user: 'acme/u7' }, and add it to the metadata of existing chats";
-
-/** Returns the parameters for the options of `answerChat`, or throws if they allow no recall. `serverOwner` is that of `forOwner`. */
-export function readingOf({ budgetTokens, recallTokens, owner }: { budgetTokens?: number; recallTokens?: number; owner?: Owner }, serverOwner?: Owner): Reading {
+/** Returns the parameters for the options of `answerChat`, or throws if they allow no recall. */
+export function readingOf({ budgetTokens, recallTokens }: { budgetTokens?: number; recallTokens?: number }, owner: Owner | undefined): Reading {
   if (recallTokens === undefined || recallTokens === 0) return { budgetTokens };
   const isPartOfBudget = Number.isInteger(recallTokens) && recallTokens > 0 && recallTokens < (budgetTokens ?? Infinity);
   if (!isPartOfBudget) throw new RangeError('recallTokens is a part of the budget; pass a whole number below budgetTokens, such as 2000');
-  // The server limits recall to all fields of its owner, so any of them will do as the scope.
-  if (serverOwner && owner === undefined) return { budgetTokens, recallTokens, recallScope: Object.keys(serverOwner)[0] };
-  // With { org, user }, either field alone may also match another user's chats.
-  const fields = Object.keys(owner ?? {});
-  if (fields.length !== 1) throw new TypeError(NEEDS_ONE_FIELD);
-  return { budgetTokens, recallTokens, recallScope: fields[0] };
+  if (owner === undefined) throw new TypeError("recallTokens searches the chats of one user; pass a client from forOwner({ user: 'u7' })");
+  // The server limits recall to all fields of the owner, so any of them will do as the scope.
+  return { budgetTokens, recallTokens, recallScope: Object.keys(owner)[0] };
 }
 
 /** Throws if the server has rejected `recallTokens`, which is no mistake of the browser. Only the server knows its default budget. */

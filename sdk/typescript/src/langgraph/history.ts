@@ -1,7 +1,7 @@
 /**
  * Keeps a chat of LangChain: for RunnableWithMessageHistory, or by hand.
  *
- *     const history = new FastpacaChatMessageHistory({ sessionId: 'chat-1', owner: { user: 'u7' } });
+ *     const history = new FastpacaChatMessageHistory({ sessionId: 'chat-1', client: store.forOwner({ user: 'u7' }) });
  *     await history.addMessages([new HumanMessage('Is the A-19 in stock?'), new AIMessage('Yes, 17.')]);
  *
  * A chat is the context with its id. Messages have the form of OpenAI's Chat Completions, which the
@@ -9,7 +9,7 @@
  */
 import { BaseListChatMessageHistory } from '@langchain/core/chat_history';
 import { mapStoredMessagesToChatMessages, type BaseMessage, type StoredMessage } from '@langchain/core/messages';
-import { append, asBegunWork, batches, beginTurn, claim, clientOf, found, mayRead, ownershipOf, windowOf, withBudget, type AdapterOptions, type OwnNames, type OwnerOption } from '../adapters/common.js';
+import { append, asBegunWork, batches, beginTurn, found, ownedClientOf, windowOf, withBudget, type AdapterOptions, type OwnNames, type OwnerOption } from '../adapters/common.js';
 import type { FastpacaClient } from '../client.js';
 import { convertForeign, windowSource } from '../adapters/foreign.js';
 import { asInWindow, countBlocks } from './cuts.js';
@@ -21,7 +21,6 @@ import { report } from '../adapters/report.js';
 import { hasCode } from '../errors.js';
 import type { Context } from '../context.js';
 import type { AppendBatchResponse, ContextConfig } from '../types.js';
-import type { Ownership } from '../owner.js';
 import { endsInOutput } from '../work.js';
 
 export interface FastpacaChatMessageHistoryOptions extends AdapterOptions, OwnerOption {
@@ -46,20 +45,17 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
   lc_namespace = ['fastpaca', 'langgraph'];
   private readonly client: FastpacaClient;
   private readonly options: Omit<FastpacaChatMessageHistoryOptions, keyof AdapterOptions> & { reads: HistoryReads };
-  private readonly ownership: Ownership | undefined;
 
   constructor(options: FastpacaChatMessageHistoryOptions) {
     super();
     const { sessionId, budgetTokens, context } = options;
-    this.client = clientOf('FastpacaChatMessageHistory', options, NAMES);
-    this.ownership = ownershipOf('FastpacaChatMessageHistory', this.client, options);
+    this.client = ownedClientOf('FastpacaChatMessageHistory', options, NAMES);
     this.options = { sessionId, budgetTokens, context: withBudget(context, budgetTokens), reads: new HistoryReads() };
   }
 
   async getMessages(): Promise<BaseMessage[]> {
     const { sessionId, budgetTokens, reads } = this.options;
     const context = await this.client.context(sessionId);
-    if (!(await mayRead(context, this.ownership))) return reads.note([]);
     beginTurn(this.client, sessionId);
     const window = await windowOf<Members>(context, budgetTokens);
     const messages = window?.messages ?? [];
@@ -84,11 +80,10 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
     const stored = messages.map(storedForm);
     const chat = this.client.conversation(sessionId);
     const write = async (): Promise<void> => {
-      const settings = await claim(chat, this.ownership, context);
       const appended: AppendBatchResponse[] = [];
       const before = reads.watch.seq;
       const record = recordOf(messages);
-      for (const batch of batches(stored)) appended.push(await append(this.client, sessionId, batch, settings, { record }));
+      for (const batch of batches(stored)) appended.push(await append(this.client, sessionId, batch, context, { record }));
       // More than one request is an import. A program's spy may return nothing.
       const isTurn = appended.length === 1 && Array.isArray(appended[0]?.results);
       if (isTurn && reads.watch.isLostAt(messages, appended[0].results, before)) await removeThinking(chat, messages, appended[0]);
@@ -100,7 +95,7 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
   async clear(): Promise<void> {
     const context = this.client.conversation(this.options.sessionId);
     this.options.reads.forget();
-    if (await mayRead(context, this.ownership)) await found(context.rewrite(1));
+    await found(context.rewrite(1));
   }
 }
 

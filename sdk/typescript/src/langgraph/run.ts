@@ -24,8 +24,6 @@ export class ThreadErased extends FastpacaError {
 
 /** One run, on one thread. */
 export class Run {
-  /** It has called the saver's function `context` to find out whether that names owners. */
-  hasAskedForOwner = false;
   /** That of the thread which it has read or written, if any. */
   private createdAt: string | undefined;
 

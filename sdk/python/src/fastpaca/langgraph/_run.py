@@ -42,8 +42,6 @@ class Run:
         self.context_id = context_id
         #: That of the thread which it has read or written, if any.
         self.created_at: str | None = None
-        #: It has called the saver's function `context` to find out whether that names owners.
-        self.has_asked_for_owner = False
 
     def note_thread(self, created_at: str | None) -> None:
         """Ties the run to the first thread that it sees."""
