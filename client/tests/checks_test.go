@@ -130,7 +130,8 @@ func (s store) testDroppedOptions(t *testing.T) {
 		require.ErrorContains(t, errorOf(c.CreateToken(ctx, client.TokenRequest{Metadata: noUser})), `no value for "user"`)
 	}
 	require.NoError(t, errorOf(chat.RemoveMessage(ctx, client.Ref{ID: "b"}, skip)))
-	for _, option := range []string{".SkipSameID", ".Before", ".From", ".ExpiresIn", "RemoveMessage"} {
+	require.NoError(t, errorOf(c.ForOwner(client.Owner{"user": "u7"}).Conversation("overruled").Put(ctx, &client.Settings{Metadata: client.Owner{"user": "u8"}})))
+	for _, option := range []string{"owner overruled", ".SkipSameID", ".Before", ".From", ".ExpiresIn", "RemoveMessage"} {
 		require.Equal(t, 1, strings.Count(log.String(), option), "%s in %s", option, &log)
 	}
 }

@@ -87,10 +87,13 @@ for (const [kind, methods] of Object.entries(argumentsOf('', {}))) {
   }
 }
 
-test('mergeMetadata cannot replace an owner', async () => {
+test('other metadata cannot replace an owner, and the warning names that cause', async () => {
   const owner = newOwner();
-  const chat = await admin.getOrCreate(crypto.randomUUID(), { owner, mergeMetadata: { user: 'another', title: 'Stock' } });
+  const { client, warnings } = watched();
+  const chat = await client.getOrCreate(crypto.randomUUID(), { owner, mergeMetadata: { user: 'another', title: 'Stock' } });
+  await chat.updateMetadata({ user: 'another' });
   assert.deepEqual((await chat.info()).metadata, { ...owner, title: 'Stock' });
+  assert.deepEqual(warnings.map(text => /owner overruled "(.*?)"/.exec(text)?.[1]), ['merge_metadata.user', 'metadata.user']);
 });
 
 test('a purge with an owner is repeatable', async () => {

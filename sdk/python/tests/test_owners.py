@@ -89,7 +89,10 @@ class Owners(unittest.IsolatedAsyncioTestCase):
 
     async def test_merge_metadata_cannot_replace_an_owner(self) -> None:
         chat = self.client().context(uuid.uuid4())
-        await outcome(chat.get_or_create, owner=U7, merge_metadata={**U8, "title": "Stock"})
+        with self.assertWarnsRegex(FastpacaWarning, 'overruled "merge_metadata.user"'):
+            await chat.get_or_create(owner=U7, merge_metadata={**U8, "title": "Stock"})
+        with self.assertWarnsRegex(FastpacaWarning, 'overruled "metadata.user"'):
+            await chat.patch_metadata(U8)
         self.assertEqual((await chat.info())["metadata"], {**U7, "title": "Stock"})
 
     async def test_messages_from_a_generator(self) -> None:

@@ -14,3 +14,11 @@ export function ignoredIn(call: string, { headers }: Response, parameters: reado
   const message = `${call}: the server is older than this client, and has ignored "${unknown}"; upgrade the server: 501 Not Implemented`;
   throw new FastpacaError(message, { status: 501, code: 'server_too_old' });
 }
+
+/** Returns the cause and remedy for an ignored name. */
+export function ignoredWarning(call: string, name: string): string {
+  // Metadata has no unknown fields, so only an owner can be the cause.
+  const isOverruled = /^(merge_)?metadata\./.test(name);
+  if (isOverruled) return `the client's owner overruled "${name}" in ${call}; to give a chat to another user, use a client without an owner`;
+  return `the server ignored "${name}" in ${call}; check its spelling or upgrade the server`;
+}

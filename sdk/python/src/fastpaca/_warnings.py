@@ -22,8 +22,7 @@ class Warnings:
     def ignored(self, names: Iterable[str]) -> None:
         """Warns about the names that the server has ignored."""
         for name in names:
-            text = f'the server ignored "{name}"; check its spelling, or upgrade the server'
-            self.once(text, topic=name)
+            self.once(_ignored_warning(name), topic=name)
 
     def once(self, text: str, topic: str | None = None) -> None:
         """Issues a warning, unless one had this topic, which by default is its text."""
@@ -37,3 +36,11 @@ class Warnings:
         while frame is not None and frame.f_code.co_filename.startswith(package):
             frame, level = frame.f_back, level + 1
         warnings.warn(text, FastpacaWarning, stacklevel=level)
+
+
+def _ignored_warning(name: str) -> str:
+    # Metadata has no unknown fields, so only an owner can be the cause.
+    if name.startswith(("metadata.", "merge_metadata.")):
+        remedy = "to give a chat to another user, use a client without an owner"
+        return f'the owner of the client overruled "{name}"; {remedy}'
+    return f'the server ignored "{name}"; check its spelling, or upgrade the server'
