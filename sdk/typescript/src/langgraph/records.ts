@@ -32,7 +32,7 @@
  *
  * | id | fields | `parts` |
  * | --- | --- | --- |
- * | `["checkpoints",NS]` | `namespace`, `checkpoint`, `parent`, `values`, `unordered` | the packed checkpoint without its values; the packed metadata |
+ * | `["checkpoints",NS]` | `namespace`, `checkpoint`, `parent`, `values`, `unordered`, `copied` | the packed checkpoint without its values; the packed metadata |
  * | `["writes",NS,CHECKPOINT]` | `task`, `path` | a value for each write, with `channel` and `index` |
  * | `["value"]` | | one value |
  * | `["list"]` | `base`, `depth`, `items` | `{"type":"list"}` |
@@ -53,6 +53,8 @@
  *   which keeps both reads and storage linear. Purged messages are skipped on load.
  * - The last record of a namespace is its latest checkpoint. A checkpoint with an older id is followed by a copy of
  *   the latest record. From then on records have `"unordered":true`, and listings sort by id.
+ * - `copied` is the seq of the last message that came from another thread, as by a fork. A saver removes such a
+ *   message only if the state has had it. Each checkpoint of the root graph repeats the field.
  *
  * Every write carries `if_version`, so the saver knows the seqs of a batch in advance. After a conflict it reloads the
  * live view and tries again.
@@ -109,6 +111,8 @@ export interface CheckpointRecord extends Entry {
   values: Record<string, Value | number>;
   /** The namespace's records are not in the order of their checkpoint ids. */
   unordered?: true;
+  /** The seq of the last message that was copied from another thread. */
+  copied?: number;
 }
 
 /** The writes of one task. */

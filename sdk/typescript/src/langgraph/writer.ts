@@ -1,5 +1,6 @@
 /** Stores one LangGraph checkpoint. */
 import { copyCheckpoint, type ChannelVersions, type Checkpoint, type CheckpointMetadata } from '@langchain/langgraph-checkpoint';
+import { lastCopyIn } from './copies.js';
 import { isMessageList } from './messages.js';
 import { Reader } from './reader.js';
 import { idOf, record, type CheckpointRecord, type Packed, type Packer, type Value } from './records.js';
@@ -76,9 +77,10 @@ export class CheckpointWriter {
       const older = latest !== undefined && latest.checkpoint !== parent && checkpoint.id < latest.checkpoint;
       // A checkpoint that is saved late must not undo what the hook has shown for a later step.
       this.isNewest = !older && checkpoint.id > thread.hookCheckpoint;
+      const copied = namespace === '' ? await lastCopyIn(thread) : 0;
       if (conversation && this.isNewest) await thread.show(conversation);
       const values = await this.storeValues(prepared);
-      stored = this.add({ parts, namespace, checkpoint: checkpoint.id, parent, values, unordered: older || latest?.unordered });
+      stored = this.add({ parts, namespace, checkpoint: checkpoint.id, parent, values, unordered: older || latest?.unordered, copied: copied || undefined });
       // A thread that is copied from another saver arrives newest first. Its last record must still
       // be the latest checkpoint.
       if (older) this.add({ ...latest, unordered: true });
@@ -92,8 +94,8 @@ export class CheckpointWriter {
     return known[0] ?? new Reader(this.thread, this.packer).find(namespace, '');
   }
 
-  private add({ parts, namespace, checkpoint, parent, values, unordered }: Omit<CheckpointRecord, 'seq' | 'role'>): CheckpointRecord {
-    const added = record(idOf('checkpoints', namespace), parts, { namespace, checkpoint, parent, values, unordered });
+  private add({ parts, namespace, checkpoint, parent, values, unordered, copied }: Omit<CheckpointRecord, 'seq' | 'role'>): CheckpointRecord {
+    const added = record(idOf('checkpoints', namespace), parts, { namespace, checkpoint, parent, values, unordered, copied });
     const stored = { ...added, seq: this.thread.addRecord(added) } as CheckpointRecord;
     this.thread.rememberCheckpoint(stored);
     return stored;
