@@ -139,7 +139,8 @@ func TestRecipes(t *testing.T) {
 	require.Len(t, recipes, 4)
 	for i, recipe := range recipes {
 		require.LessOrEqual(t, strings.Count(recipe[2], "\n"), 10)
-		program := strings.ReplaceAll(recipe[2], "http://localhost:4000", g.URL)
+		// Latin-1, which fetch uses for headers, lacks a letter of this owner.
+		program := strings.NewReplacer("http://localhost:4000", g.URL, "u7", "Marić").Replace(recipe[2])
 		args := []string{python, "-c", program}
 		if recipe[1] == "js" {
 			args = []string{"node", filepath.Join(dir, "recipe.mjs")}
@@ -148,6 +149,6 @@ func TestRecipes(t *testing.T) {
 		require.Contains(t, g.run(t, dir, args...), "reply to And the B-20?")
 		require.Equal(t, []string{"Is the A-19 in stock?", "reply to Is the A-19 in stock?", "And the B-20?"}, spoken(g.Last().Texts()))
 		require.Len(t, spoken(g.History(fmt.Sprint("chat-", i+1))), 4)
-		require.Len(t, g.Listed("metadata[user]=u7"), i+1)
+		require.Len(t, g.Listed("metadata[user]=Mari%C4%87"), i+1)
 	}
 }
