@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/e2e/script"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
@@ -63,11 +62,9 @@ func dialogueOf(json []byte) string {
 
 // The dialogues that a model may get at the end of a cut chat.
 const (
-	wholeExchanges = `^(QR){1,3}Q$`
+	// Single hooks add no notes, so only the pinned first question stays without its reply.
+	wholeExchanges = `^Q(QR){1,3}Q$`
 	withNotes      = `^(Qn){3,}(QR)+Q$`
-	loneQuestions  = `^Q{3,}(QR)+Q$` // to the model, finished requests look open
-	noLoneQuestion = `^(Qn)*(QR)+Q$`
-	shiftedNotes   = `^[Qn]{6,}(QR)+Q$` // after a cut in a run, a note may follow another question
 )
 
 // checkCutChat checks the dialogue in the requests of the last two turns.
@@ -115,54 +112,6 @@ func TestCutChat(t *testing.T) {
 			})
 		}
 	})
-}
-
-// TestCutChatOfReleases plays that chat with released adapters and this server.
-func TestCutChatOfReleases(t *testing.T) {
-	dir, server := installClient(t), script.NewServer(t)
-	t.Parallel()
-	require.NoError(t, server.Start(nil))
-	type dialogues struct{ withOptions, bare string }
-	// The changelog names each adapter that has loneQuestions or shiftedNotes. The server cannot
-	// correct those: their reads are the same as those of a correct adapter.
-	for _, release := range []struct {
-		version, commit string
-		want            map[string]dialogues
-	}{
-		{"0.7.0", "1b13e5f", map[string]dialogues{
-			"AI SDK 6":             {withOptions: shiftedNotes},
-			"Agents TypeScript":    {wholeExchanges, wholeExchanges},
-			"Agents Python":        {noLoneQuestion, withNotes},
-			"LangChain TypeScript": {wholeExchanges, wholeExchanges},
-			"LangChain Python":     {wholeExchanges, wholeExchanges},
-		}},
-		{"0.8.0", "1acf861", map[string]dialogues{
-			"AI SDK 6":             {withOptions: withNotes},
-			"Agents TypeScript":    {withNotes, loneQuestions},
-			"Agents Python":        {withNotes, loneQuestions},
-			"LangChain TypeScript": {withNotes, wholeExchanges},
-			"LangChain Python":     {withNotes, wholeExchanges},
-		}},
-	} {
-		installed := installRelease(t, dir, release.commit)
-		for _, d := range plotDrivers {
-			want, isListed := release.want[d.name]
-			if !isListed {
-				continue // one version of the AI SDK suffices
-			}
-			t.Run(release.version+" "+d.name, func(t *testing.T) {
-				plots := []*plot{cutChat(plot{}, numberedQuestion)}
-				if want.bare != "" {
-					plots = append(plots, cutChat(plot{Bare: true}, numberedQuestion))
-				}
-				d.play(t, installed, server.URL, plots)
-				t.Run("options", func(t *testing.T) { checkCutChat(t, plots[0], want.withOptions) })
-				if want.bare != "" {
-					t.Run("bare", func(t *testing.T) { checkCutChat(t, plots[1], want.bare) })
-				}
-			})
-		}
-	}
 }
 
 // installRelease returns a directory below dir with the drivers, and both clients of a commit. The

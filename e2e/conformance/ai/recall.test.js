@@ -168,5 +168,5 @@ test("recallTokens that fill the chat's own budget throw, and the remedy works",
   const answer = ({ args }) => streamText({ model: model(() => words('Done.')), ...args });
   const send = budgetTokens => answerChat({ id: 'oversized', message: say('q', 'user', QUESTION) }, answer, { ...options, budgetTokens });
   await assert.rejects(send(undefined), /RangeError: .*pass a larger budgetTokens.*less than 100000/);
-  assert.match(await (await send(20_000)).text(), /Done/);
+  assert.match(await (await send(200_000)).text(), /Done/);
 });
