@@ -23,6 +23,7 @@ const (
 	ErrMessageNotFound Code = "message_not_found"      // the conversation has no such message
 	ErrExists          Code = "context_exists"         // Create: there is such a conversation
 	ErrDeleted         Code = "context_tombstoned"     // the conversation was deleted
+	ErrPurged          Code = "context_purged"         // a write with earlier replies would create a purged id
 	ErrConflict        Code = "conflict"               // the version is not the one of IfVersion
 	ErrKeyReused       Code = "idempotency_key_reused" // the key had another request
 	ErrBudgetTooSmall  Code = "budget_too_small"       // see Error.NeededTokens

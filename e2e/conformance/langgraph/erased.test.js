@@ -11,6 +11,7 @@ import { createClient } from '@fastpaca/fastpaca';
 import { loadChat, saveChat } from '@fastpaca/fastpaca/ai';
 import { FastpacaSessionStore } from '@fastpaca/fastpaca/claude';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
+import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
 import { all, baseUrl, chatGraph, client, contextOf, newThread, texts } from './rig.js';
 
 const ERASED = { code: 'context_not_found', message: /deleted or has expired during this run/ };
@@ -178,47 +179,47 @@ test('a program puts messages of a history back', async () => {
 
 const say = (role, text) => ({ id: crypto.randomUUID(), role, parts: [{ type: 'text', text }] });
 
-test('saveChat does not continue what loadChat has read before a purge', async t => {
-  const id = crypto.randomUUID();
-  const context = client.conversation(id);
-  await saveChat({ id, messages: [say('user', 'SECRET'), say('assistant', 'Noted.')] }, { baseUrl });
-  const loaded = await loadChat(id, { baseUrl });
-  const turn = [say('user', 'Wait.'), say('assistant', 'Yes.')];
-  await context.purge();
-  await assert.rejects(saveChat({ id, messages: [...loaded, ...turn] }, { baseUrl }), { code: 'context_not_found', message: /replace: true/ });
-  await assertMissing(context);
-
-  for (const [messages, replace] of [[turn], [loaded], [[...loaded, ...turn], true]]) {
-    await saveChat({ id, messages }, { baseUrl, replace });
-    assert.equal((await all(context.messages({ view: 'log' }))).length, messages.length);
-    await context.purge();
-  }
-
-  // A program that keeps its messages may continue a chat that has expired.
-  const later = Date.now() + 3_600_000;
-  t.mock.method(Date, 'now', () => later);
-  await saveChat({ id, messages: [...loaded, ...turn] }, { baseUrl });
-});
-
 const newTurn = () => [say('user', 'Hi'), say('assistant', 'Hello.')];
-const viaBrowser = messages => JSON.parse(JSON.stringify(messages));
-const LATER_SAVES = {
-  'a page continues its chat': loaded => [...viaBrowser(loaded), ...newTurn()],
-  'a later turn': loaded => [...loaded, ...newTurn(), ...newTurn()],
-  'a copy with a note': loaded => [...loaded, say('assistant', 'Some messages were erased.')],
-  'a copy with a question': loaded => [...loaded, say('user', 'Hi')],
-};
+const PURGED = { code: 'context_purged', status: 410 };
 
-for (const [name, listOf] of Object.entries(LATER_SAVES)) {
-  test(`saveChat stores a missing chat again: ${name}`, async () => {
+for (const [name, options] of Object.entries({ plain: {}, 'with an owner': { owner: { user: 'u7' } }, 'with replace': { replace: true } })) {
+  test(`saveChat does not store a purged chat again: ${name}`, async () => {
     const id = crypto.randomUUID();
-    await saveChat({ id, messages: newTurn() }, { baseUrl });
-    const messages = listOf(await loadChat(id, { baseUrl }));
-    await client.conversation(id).purge();
-    await saveChat({ id, messages }, { baseUrl });
-    assert.deepEqual(await loadChat(id, { baseUrl }), messages);
+    const context = client.conversation(id);
+    const save = messages => saveChat({ id, messages }, { client, ...options });
+    const stale = [say('user', 'SECRET'), say('assistant', 'Noted.'), ...newTurn()];
+    await save(stale.slice(0, 2));
+    await context.purge();
+    await assert.rejects(save(stale), PURGED);
+    await assertMissing(context);
+
+    // "Clear the chat" begins anew with the same id, also after a greeting.
+    await save([say('assistant', 'Welcome.'), ...newTurn()]);
+    assert.equal((await loadChat(id, { client })).length, 3);
+    await context.purge();
+    // An explicit create allows any history.
+    await context.create({ metadata: { user: 'u7' } });
+    await save(stale);
+    assert.equal((await loadChat(id, { client })).length, 4);
   });
 }
+
+test('an Agents run does not store the compaction of a purged chat', async () => {
+  const sessionId = crypto.randomUUID();
+  const context = client.conversation(sessionId);
+  const session = new FastpacaSession({ client, sessionId, budgetTokens: 50_000 });
+  const question = { role: 'user', content: 'Go on.' };
+  await session.addItems([{ role: 'user', content: 'SECRET' }]);
+  const input = [...(await session.getItems()), question];
+  await context.purge();
+  await assert.rejects(session.windowFilter({ modelData: { input } }), { code: 'context_not_found' });
+  const compaction = { type: 'compaction', encrypted_content: 'SECRET' };
+  await assert.rejects(session.replaceHistoryWithCompaction([compaction]), PURGED);
+  await assert.rejects(session.addItems([compaction]), PURGED);
+  await assertMissing(context);
+  await session.addItems([question]);
+  assert.deepEqual(await session.getItems(), [question]);
+});
 
 test('saveChat continues a chat of another store', async () => {
   const id = crypto.randomUUID();

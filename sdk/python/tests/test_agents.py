@@ -230,7 +230,8 @@ class Agents(unittest.IsolatedAsyncioTestCase):
             if before == "purge":
                 await session.add_items(chat[:2])
                 await session.context.purge()
-            for at in range(0, len(chat), 100):
+            await session.add_items(chat[:2])  # only a first exchange creates a purged id
+            for at in range(2, len(chat), 100):
                 await session.add_items(chat[at : at + 100])
             self.assertEqual(len(await session.get_items()), 600, before)
             kept = {"title": "A-19"} if before == "metadata" else {}

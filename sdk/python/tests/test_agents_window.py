@@ -363,6 +363,19 @@ class Window(unittest.IsolatedAsyncioTestCase):
         await Runner.run(self.agent(0), "go", **self.session.run_options())
         self.assertRegex(outline(self.model.inputs[0]), r"^TASK \(Earlier MORE MORE \(Earlier go")
 
+    async def test_the_compaction_of_a_purged_chat_is_not_stored(self):
+        await self.session.add_items(OPENING)
+        input = [*await self.session.get_items(), GO]
+        await self.chat.purge()
+        call = SimpleNamespace(model_data=ModelInputData(input, None))
+        with self.assertRaisesRegex(FastpacaError, "context_not_found"):
+            await self.session.window_filter(call)
+        with self.assertRaisesRegex(FastpacaError, "context_purged"):
+            await self.session.add_items([{"type": "compaction", "encrypted_content": "TASK"}])
+        await self.session.add_items([GO])
+        self.assertEqual(await self.session.get_items(), [GO])
+        self.assertEqual((await self.chat.info())["token_budget"], 1000)
+
     async def test_owner(self):
         await self.session.add_items(OPENING)
         other = self.session_of("u8", self.chat.id)

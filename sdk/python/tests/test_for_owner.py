@@ -22,7 +22,8 @@ def said(text="New.", id="n", role="user"):
 
 def seed_chat(chat, text):
     messages = [said(text, f"m{n + 1}", ("user", "assistant")[n % 2]) for n in range(7)]
-    chat.append_all(messages, create=True, settings={"metadata": {"title": text, "id": chat.id}})
+    chat.put(metadata={"title": text, "id": chat.id})
+    chat.append_all(messages)
     chat.summarize(2, [said(text, "s")])
 
 

@@ -105,7 +105,7 @@ class Owners(unittest.IsolatedAsyncioTestCase):
     async def test_session_with_a_token_that_may_only_append(self) -> None:
         chat = await self.new_chat(U7)
         token = await self.client().create_token([chat.id], scopes=["append"])
-        for owner, expected in ((U7, "works"), (U8, "forbidden")):
+        for owner, expected in ((U7, "works"), (U8, NOT_FOUND)):
             session = FastpacaSession(chat.id, self.client(api_key=token["token"]), owner=owner)
             self.assertEqual(await outcome(session.add_items, [ITEM]), expected)
         self.assertEqual((await chat.info())["last_seq"], 2)

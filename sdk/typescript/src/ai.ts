@@ -12,7 +12,6 @@ import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
 import { asBegunWork, beginTurn, checksOf, found, ownedClientOf, serverOwnerOf, transportOf, withBudget, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai/answer.js';
 import { streamOf, toChunks } from './ai/chunks.js';
-import { noteLoad } from './ai/erased.js';
 import { hasContent, isStepStart, toReply } from './ai/messages.js';
 import { readingOf, rejectOversizedRecall } from './ai/recall.js';
 import { refusalOf } from './ai/refusal.js';
@@ -125,7 +124,6 @@ export async function loadChat<M extends UIMessage = UIMessage>(
   beginTurn(chat.client, id);
   const { shown } = await chat.load(limit === undefined ? 1 : -limit);
   const messages = shown.map(({ message }) => detachCutOff(message as M));
-  noteLoad(chat, messages.filter(({ role }) => role !== 'system'));
   if (!hidesSystem(options)) return messages;
   const visible = messages.filter(({ role }) => role !== 'system');
   if (visible.length < messages.length && options.includeSystem === undefined) transportOf(chat.context).warnOnce('hidden system', HIDES_SYSTEM);
