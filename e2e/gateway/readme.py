@@ -34,8 +34,9 @@ def example(way: str) -> str:
     readme = Path(os.environ["README"]).read_text()
     through_gateway, with_client = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
     if way == "client":
-        # The request stays the same, but the SDK spends no time on the types of hundreds of messages.
-        source = replace_once(r'messages=(window\["messages"\])', r'messages=[], extra_body={"messages": \1}', with_client)
+        # The request stays the same, but the SDK spends no time on the types of many messages.
+        untyped = r'messages=[], extra_body={"messages": \1}'
+        source = replace_once(r'messages=(window\["messages"\])', untyped, with_client)
     else:
         source = replace_once("http://localhost:4000", os.environ["FASTPACA_ADDR"], through_gateway)
         source = replace_once(r"\nclient\.chat", "\ncompletion = client.chat", source)

@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AIMessage } from '@langchain/core/messages';
-import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSessionStore } from '@fastpaca/fastpaca/claude';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
 
-const config = { baseUrl: process.env.FASTPACA_URL, apiKey: 'secret' };
 const message = { role: 'user', content: 'Hi' };
 /** Has every member, like the deep mocks of test libraries. */
 const deepMock = new Proxy(() => {}, { get: () => deepMock });

@@ -136,7 +136,8 @@ test('the saver, with a stream of Claude 4', async () => {
   claude.reply = request => (requests.push(request), reply([]));
   await talk(claude, agentOf(claude, { model: { model: 'claude-haiku-4-5', streaming: true } }).ask, 20);
   const loops = requests.filter(request => request.at(-1).text.startsWith('usertoolu_'));
-  assert.ok(loops.some(request => !request[0].text.startsWith('userQ0')), 'the chat had no cut');
+  // The first question is pinned.
+  assert.ok(!requests.at(-1).some(({ text }) => /^userQ1\b/.test(text)), 'the chat had no cut');
   assert.deepEqual(loops.filter(request => request.at(-2).signatures.length === 0), []);
 });
 
@@ -204,7 +205,7 @@ for (const [seed, [name, optionsOf]] of [...Object.entries(RUNS), ...Object.entr
     const sessionId = crypto.randomUUID();
     await talk(claude, text => runner.run(clerkOf(claude), text, { maxTurns: 50, ...optionsOf(new FastpacaSession({ client, sessionId, budgetTokens })) }));
     claude.assertKeptThinking();
-    const stored = await new FastpacaSession({ client, sessionId }).getItems();
+    const stored = await new FastpacaSession({ client, sessionId }).getItems(1000);
     assert.equal(stored.filter(({ type }) => type === 'reasoning').length, claude.requests.length, 'each block is stored once');
     assert.equal(stored.filter(({ role }) => role === 'user').length, 20);
   });
@@ -255,7 +256,7 @@ test('responses out of order are no deletion', async () => {
   };
   const session = new FastpacaSession({ client: createClient({ baseUrl, fetch: overtaken }) });
   await session.addItems([question, thinking]);
-  assert.deepEqual(await session.getItems(), [question, thinking, question]);
+  assert.deepEqual(await session.getItems(10), [question, thinking, question]);
 });
 
 const aiModel = claude => createAnthropic({ apiKey: 'none', fetch: claude.fetch, baseURL: NOWHERE })(MODEL);
