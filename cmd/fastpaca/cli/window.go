@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/url"
 	"strconv"
 	"strings"
@@ -48,18 +47,11 @@ func (c *call) window(ctx context.Context, id string, budget int64, format strin
 		query.Set("explain", "true")
 		query.Set("steps", "true") // the history beside it has each step
 	}
-	if format != "" {
-		return c.readWindow(ctx, id, query)
+	if format == "" {
+		// Show what the model gets in a provider's format.
+		query.Set("open_calls", "keep")
+		query.Set("shorten_results", "true")
 	}
-	// A server that ignores steps or open_calls hides nothing without them, so that needs no warning.
-	c.client.Logger = slog.New(slog.DiscardHandler)
-	query.Set("open_calls", "keep") // for the questions whose replies were cut
-	w, raw, err = c.readWindow(ctx, id, query)
-	if err != nil || len(w.OpenCalls) == 0 || len(w.OmittedReplies) > 0 {
-		return w, raw, err
-	}
-	// The parameter has added only calls without a result, which a model does not get by default.
-	query.Del("open_calls")
 	return c.readWindow(ctx, id, query)
 }
 

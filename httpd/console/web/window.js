@@ -23,16 +23,13 @@ function rangeOf(ranges, seq) {
 }
 
 /**
- * Reads the window of a context, with the questions whose replies were cut.
+ * Reads the window of a context as the model gets it in a provider's format.
  * @param {string} path Of the context.
  * @param {number} [budget]
  */
-export async function getWindow(path, budget) {
-  const url = `${path}/context?explain=true&steps=true${budget ? `&budget_tokens=${budget}` : ''}`;
-  const kept = await getMessages(url + '&open_calls=keep');
-  // By default a model does not get the calls without a result.
-  const addsOnlyCalls = kept.open_calls && !kept.omitted_replies;
-  return addsOnlyCalls ? getMessages(url) : kept;
+export function getWindow(path, budget) {
+  const query = 'explain=true&steps=true&open_calls=keep&shorten_results=true';
+  return getMessages(`${path}/context?${query}${budget ? `&budget_tokens=${budget}` : ''}`);
 }
 
 /** An answer of GET .../context?explain=true. */
