@@ -208,7 +208,7 @@ func (d *dialog) purge() {
 
 func (d *dialog) recall() {
 	d.fill(20, 100)
-	d.OK("PUT", contextPath(d.id)+"/messages/q1", doc{"message": user("My locker code is 4711.")})
+	d.OK("PUT", contextPath(d.id)+"/messages/q2", doc{"message": user("My locker code is 4711.")})
 	d.window = "recall_tokens=200"
 	require.Regexp(d.T, "Order 20.*code is 4711", d.ask("Which locker code?"))
 }
@@ -250,7 +250,8 @@ func (d *dialog) outgrow() {
 	for n := range *modelTurns {
 		got = d.goOn(n, cmp.Or(d.model.context, smallBudget)/7)
 	}
-	require.NotContains(d.T, got, orderName(0))
+	require.Contains(d.T, got, orderName(0), "the first question is pinned")
+	require.NotContains(d.T, got, orderName(1))
 }
 
 // TestTemplateAcceptsTheRoles has llama-server judge a sample of the requests of TestRolesAlternate.
