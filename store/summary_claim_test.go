@@ -114,7 +114,12 @@ func TestChangesWithdrawTheSummary(t *testing.T) {
 		{"purge", "", "summarize", "POST", "/messages/m3/purge", "", true},
 		{"rewrite", "", "summarize", "POST", "/rewrite", `{"from":"m3","messages":[]}`, true},
 		{"purge under another policy", mark, "last_n", "POST", "/messages/m3/purge", "", true},
-		{"the application's own summary", "", "manual", "POST", "/messages/m3/purge", "", false},
+		{"a worker's, by a purge", "", "manual", "POST", "/messages/m3/purge", "", true},
+		{"a worker's, by a deletion", "", "manual", "DELETE", "/messages/m3", "", true},
+		{"a worker's, by a deletion under last_n", "", "last_n", "DELETE", "/messages/m3", "", true},
+		{"a worker's, by an edit", "", "manual", "PUT", "/messages/m3", `{"message":` + say("user", "new") + `}`, false},
+		{"a worker's, by a later deletion", "", "manual", "DELETE", "/messages/m8", "", false},
+		{"a worker's, by the deletion of the prompt", "", "manual", "DELETE", "/messages/m0", "", false},
 		{"system prompt", mark, "summarize", "PUT", "/messages/m0", `{"message":` + say("system", "new") + `}`, false},
 		{"later message", mark, "summarize", "POST", "/messages/m8/purge", "", false},
 	} {
@@ -131,6 +136,46 @@ func TestChangesWithdrawTheSummary(t *testing.T) {
 			require.Equal(t, !c.withdrawn, strings.Contains(text, "PARAPHRASE"))
 			require.Equal(t, c.withdrawn, strings.Contains(text, `"m1"`), "covered messages return")
 		})
+	}
+}
+
+// Saving a whole reply, as to rate it, removes its earlier steps.
+func TestEditOfARunKeepsAWorkersSummary(t *testing.T) {
+	k := newKeeper(t, `{"policy":{"strategy":"manual"}}`)
+	k.add(10, say("user", "Task"))
+	k.Post("/steps", apiclient.StepBody("after_seq", 1, "a", "A"), 200)
+	k.Post("/steps", apiclient.StepBody("after_seq", 2, "a", "B"), 200)
+	k.add(10, say("user", "Go on"))
+	k.Post("/summaries", `{"through_seq":3,"messages":[`+say("user", "PARAPHRASE")+`]}`, 200)
+
+	k.Do("PUT", k.Base+"/messages/a", `{"message":`+say("assistant", "rated")+`}`).Want(t, 200)
+	_, text := k.read("")
+	require.Contains(t, text, "PARAPHRASE")
+	k.Do("DELETE", k.Base+"/messages/a", "").Want(t, 200)
+	_, text = k.read("")
+	require.NotContains(t, text, "PARAPHRASE")
+}
+
+// A summary and a compact look alike, so a copy of the context has to be told which it has.
+func TestOnlyACompactOutlastsAPurge(t *testing.T) {
+	paraphrase := `[` + say("user", "PARAPHRASE") + `]`
+	write := map[string]string{"/summaries": `{"through_seq":2,"messages":` + paraphrase + `}`, "/compact": `{"replacement":` + paraphrase + `}`}
+	for _, paths := range [][]string{{"/summaries"}, {"/compact"}, {"/summaries", "/compact"}} {
+		const manual = `{"policy":{"strategy":"manual"}}`
+		source, imported := newKeeper(t, manual), newKeeper(t, manual)
+		source.talk(2)
+		imported.talk(2)
+		for _, path := range paths {
+			source.Post(path, write[path], 200)
+		}
+		imported.Post("/import", `{"context":`+source.Do("GET", source.Base+"?state=true", "").Body+`}`, 200)
+		for _, k := range []keeper{source, imported} {
+			_, text := k.read("")
+			require.Contains(t, text, "PARAPHRASE", paths)
+			k.Post("/messages/purge?seq=1", "", 202)
+			_, text = k.read("")
+			require.Equal(t, slices.Contains(paths, "/compact"), strings.Contains(text, "PARAPHRASE"), paths)
+		}
 	}
 }
 

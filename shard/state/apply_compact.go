@@ -16,7 +16,7 @@ func (m *Machine) applyCompact(ctx *Context, res *Result) bool {
 	if m.rules.Load() >= RulesUnits {
 		from, to = min(max(from, 1), v.Last), v.Last
 	}
-	m.replaceWindow(ctx, h, w, Compaction{From: from, To: to}, res)
+	m.replaceWindow(ctx, h, w, Compaction{From: from, To: to}, false, res)
 	return true
 }
 
@@ -29,9 +29,10 @@ func (m *Machine) nextVersion(v *ring.View[Ext]) ring.Header {
 }
 
 // replaceWindow publishes a window that a client has written, and answers the command. m.view is as before.
-func (m *Machine) replaceWindow(ctx *Context, h ring.Header, w ring.Window, c Compaction, res *Result) {
+func (m *Machine) replaceWindow(ctx *Context, h ring.Header, w ring.Window, c Compaction, isSummary bool, res *Result) {
 	old := m.view.Ext
 	ext := *old
+	ext.IsSummary = isSummary
 	m.setWindow(&h, &ext, w)
 	c.Version, c.Used = h.Version, h.Used
 	ext.summaryBytes = summaryBytes(w.Head)

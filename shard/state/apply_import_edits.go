@@ -37,7 +37,7 @@ func (m *Machine) applyImportEdits(ctx *Context, res *Result) bool {
 	w.Edits = edits
 	if old.summarized() == 0 {
 		w = m.keeper().restore(w, edits.Up(v.LiveFrom), m.headMsgs(m.cmd.edit.restored))
-	} else if m.follows(old, old.Head.SummaryMsgs()) {
+	} else if old.IsSummary || m.follows(old, old.Head.SummaryMsgs()) {
 		w = withoutSummary(w) // it was made from the log, with the messages that edits remove
 	}
 	w = m.keeper().rewrite(w, edits, v.Last+1)

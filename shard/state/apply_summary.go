@@ -61,7 +61,8 @@ func (m *Machine) applySummarize(ctx *Context, res *Result) bool {
 	if m.rules.Load() >= RulesKeep && generated(msgs) {
 		h.UpdatedMs = v.UpdatedMs // background work neither extends a TTL nor reorders lists
 	}
-	m.replaceWindow(ctx, h, w, Compaction{From: min(max(from, 1), through), To: through}, res)
+	isSummary := m.rules.Load() >= RulesDefaults
+	m.replaceWindow(ctx, h, w, Compaction{From: min(max(from, 1), through), To: through}, isSummary, res)
 	return true
 }
 

@@ -17,6 +17,7 @@ import (
 //	log only:  count u32                            log_only.go
 //	print key: key [32]                             purged_prints.go
 //	history:   nothing                              history_clause.go
+//	summary:   nothing                              import_state.go
 type clauseTag uint8
 
 const (
@@ -26,6 +27,7 @@ const (
 	clauseLogOnly   clauseTag = 4
 	clausePrintKey  clauseTag = 5
 	clauseHistory   clauseTag = 6
+	clauseSummary   clauseTag = 7
 )
 
 // clauseEndSize is the size of what follows the value of a clause.
@@ -107,6 +109,8 @@ func (c *command) decodeClause(tag clauseTag, value []byte) error {
 		valid = c.kind == kindPurgeMessages && len(value) == len(PrintKey{})
 	case clauseHistory:
 		valid = (c.kind == kindPut || c.kind == kindAppend) && len(value) == 0
+	case clauseSummary:
+		valid = c.kind == kindImportState && len(value) == 0
 	default:
 		return errFlags
 	}

@@ -47,6 +47,7 @@ func commandsOfVersion9() map[string][]byte {
 		"owner":     RequireOwner(EncodeDelete(nil, talkID), ownerAnn()),
 		"log only":  KeepInLogOnly(appendOf(aQuestion), 1),
 		"history":   MarkHistory(appendOf(aQuestion)),
+		"summary":   MarkSummary(BeginImportState(nil, talkID, &ImportedState{HasSummary: true}, nil, 0)),
 		"print key": WithPrintKey(purgeWithPrints(1), &PrintKey{1}),
 	}
 }

@@ -59,6 +59,7 @@ type ImportedState struct {
 	HasSummary bool
 	Through    uint64 // the newest seq that the summary covers
 	KeepSystem bool   // the system messages and pinned messages at the beginning of the log stay
+	IsSummary  bool   // see Ext.IsSummary; the command has it only after MarkSummary
 }
 
 // BeginImportState appends the head of the command. Exactly count messages of the summary must
@@ -97,6 +98,9 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 	}
 	return appendRestored(le.AppendUint64(append(dst, summary), s.Through), restored)
 }
+
+// MarkSummary adds a clause to a whole import command: its summary is no compact.
+func MarkSummary(cmd []byte) []byte { return endClause(cmd, len(cmd), clauseSummary) }
 
 // decodeImportState reads the command b.
 func (c *command) decodeImportState(b []byte) error {
@@ -222,7 +226,7 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 	// A purge or an edit in this store may have withdrawn the very summary that the file has.
 	if changed := len(old.Erased) > 0 || old.CompactionCount > 0 && old.Edited.restoredSince(0); summarizes && changed {
 		unread := m.cmd.messages
-		summarizes = !m.follows(old, m.replacement(m.stamp(h.UpdatedMs)))
+		summarizes = !m.cmd.clauses.has(clauseSummary) && !m.follows(old, m.replacement(m.stamp(h.UpdatedMs)))
 		m.cmd.messages = unread
 	}
 	m.importsTally = s.Tally != nil && v.Ext.takesTally(v.Last, s) && summarizes == s.HasSummary
@@ -258,7 +262,7 @@ func (m *Machine) importSummary(ctx *Context, h ring.Header, res *Result) {
 			w = coverCut(v.Ext, w)
 		}
 	}
-	m.replaceWindow(ctx, h, w, Compaction{From: min(1, s.Through), To: s.Through}, res)
+	m.replaceWindow(ctx, h, w, Compaction{From: min(1, s.Through), To: s.Through}, m.cmd.clauses.has(clauseSummary), res)
 }
 
 // AppendState appends the fields "defaults", "summary", "usage", "ttl_renewed_at", "tally" and "purged_ids"
@@ -275,6 +279,9 @@ func (v *View) AppendState(dst []byte) []byte {
 		}
 		dst = strconv.AppendUint(append(dst, `,"summary":{"through_seq":`...), e.summarized(), 10)
 		dst = strconv.AppendBool(append(dst, `,"keep_system":`...), head.Lead > 0 || e.pinsStart(&head) || v.keepsQuestion(&head))
+		if e.IsSummary {
+			dst = append(dst, `,"is_summary":true`...)
+		}
 		dst = append(dst, `,"messages":[`...)
 		for i, m := range head.Msgs[head.Lead : head.Lead+head.Summary] {
 			if i > 0 {

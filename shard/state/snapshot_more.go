@@ -31,6 +31,7 @@ import (
 //	prints:   see purged_prints.go             Ext.Prints; from RulesTally on
 //	print key: [32]                            Ext.PrintKey; from RulesDefaults on
 //	message:  i64                              Ext.MessageMs; from RulesDefaults on
+//	summary:  nothing                          Ext.IsSummary; from RulesDefaults on
 //	entry:    u64                              Context.entry; from RulesLive on
 //	due:      i64                              dueFrom, derived; from RulesKeep on
 //
@@ -56,6 +57,7 @@ const (
 	morePrints    = 23
 	morePrintKey  = 24
 	moreMessage   = 25
+	moreSummary   = 26
 
 	moreEntry = 32 // behind all that appendMore appends
 	moreDue   = 33
@@ -130,6 +132,9 @@ func appendMore(dst []byte, x *Ext) []byte {
 	}
 	if x.MessageMs != 0 {
 		dst = binary.LittleEndian.AppendUint64(appendMember(dst, moreMessage, 8), uint64(x.MessageMs))
+	}
+	if x.IsSummary {
+		dst = appendMember(dst, moreSummary, 0)
 	}
 	return dst
 }
@@ -220,6 +225,8 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			copy(x.PrintKey[:], v.Take(len(x.PrintKey)))
 		case tag == moreMessage:
 			x.MessageMs = int64(v.U64())
+		case tag == moreSummary:
+			x.IsSummary = true
 		case tag == moreEntry:
 			entry = v.U64()
 		case tag == moreDue:

@@ -7,13 +7,16 @@ import (
 	"github.com/fastpaca/context-store/ring"
 )
 
-// A summary that the application did not write itself must not outlive the messages that it was
-// made from. The state machine withdraws it in the command that edits or purges one of them, so no
-// read sees the change together with the old summary. Reads then refill the window from the live
-// view, and the context is due again. From RulesKeep on.
+// A summary must not outlive the messages that it was made from. The state machine withdraws it in the
+// command that purges or deletes one of them, so no read sees the change together with the old summary.
+// Reads then refill the window from the live view, and the context is due again. From RulesKeep on.
+//
+// An edit withdraws only a summary that the server is sure to write again, since an application may
+// rate a reply that way. A compact stays: it is the application's own window, whose copies of messages
+// follow their originals (summary_change.go).
 
 // GeneratedKey in the metadata of a summary's message, with the value true, marks a summary that
-// follows its messages under any policy. Being part of the message, the mark survives forks,
+// also follows edits under any policy. Being part of the message, the mark survives forks,
 // exports and backups.
 const GeneratedKey = "fastpaca_generated"
 
@@ -50,16 +53,39 @@ func (m *Machine) outdates(e *Ext, t *EditTrace) bool {
 		return false
 	}
 	// A purged message counts even if it was removed earlier, perhaps under another policy.
-	covered := ring.Overlap(t.Erased, 1, h.SummaryTo)
-	if !covered && t.touches(e.Edits, h.SummaryTo) {
-		// The system messages at the start stand beside the summary. Some applications replace
-		// them with every turn.
-		covered = slices.ContainsFunc(e.Edits.Standing(ring.Union(t.Gone, nil)), func(seq uint64) bool {
-			place, _ := e.Edits.Place(seq)
-			return place <= h.SummaryTo && !slices.ContainsFunc(h.Msgs[:h.Lead], func(m ring.HeadMsg) bool { return m.Seq == seq })
-		})
+	purges := ring.Overlap(t.Erased, 1, h.SummaryTo)
+	if !purges && !t.touches(e.Edits, h.SummaryTo) {
+		return false
 	}
-	return covered && m.follows(e, h.SummaryMsgs())
+	if m.follows(e, h.SummaryMsgs()) {
+		return purges || slices.ContainsFunc(e.Edits.Standing(ring.Union(t.Gone, nil)), e.isCovered)
+	}
+	return e.IsSummary && (purges || m.cmd.kind == kindEdit && m.cmd.edit.deletesCovered(e))
+}
+
+// deletesCovered reports whether an edit removes a message that the summary of e stands for.
+func (c *editCommand) deletesCovered(e *Ext) bool {
+	replaced := map[uint64]bool{}
+	for _, seq := range c.replaces {
+		replaced[seq] = true
+	}
+	for _, seq := range slices.Backward(c.removed) {
+		// The edit of a whole reply replaces its last step, and removes the steps before that.
+		place, _ := e.Edits.Place(seq)
+		replaced[seq] = replaced[e.Edits.Shown(e.Edits.Up(place+1))]
+		if !replaced[seq] && e.isCovered(seq) {
+			return true
+		}
+	}
+	return false
+}
+
+// isCovered reports whether the summary stands for a live message.
+func (e *Ext) isCovered(seq uint64) bool {
+	h := e.Head
+	place, _ := e.Edits.Place(seq)
+	// The system messages at the start stand beside the summary. Some applications replace them with every turn.
+	return place <= h.SummaryTo && !slices.ContainsFunc(h.Msgs[:h.Lead], func(m ring.HeadMsg) bool { return m.Seq == seq })
 }
 
 // withoutSummary returns w without its summary, if it has one. The caller records in EditLog that

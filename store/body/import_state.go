@@ -35,6 +35,7 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		Summary   *struct {
 			ThroughSeq uint64 `json:"through_seq"`
 			KeepSystem bool   `json:"keep_system"`
+			IsSummary  bool   `json:"is_summary"`
 			Messages   json.RawMessage
 		}
 	}
@@ -84,6 +85,7 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		return *in.LastSeq, nil
 	}
 	s.HasSummary, s.Through, s.KeepSystem = true, in.Summary.ThroughSeq, in.Summary.KeepSystem
+	s.IsSummary = in.Summary.IsSummary
 	if s.Through > *in.LastSeq {
 		return 0, refuse(InvalidSummary, `field "summary.through_seq" must not exceed "last_seq"`)
 	}

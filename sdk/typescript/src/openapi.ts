@@ -304,6 +304,8 @@ export interface components {
             through_seq: number;
             /** @description The system messages at the beginning of the log stay before it, and the messages of keep_first after it. */
             keep_system?: boolean;
+            /** @description It is no compact, so the purge or deletion of a covered message withdraws it. */
+            is_summary?: boolean;
             /** @description As stored, with inserted_at. */
             messages: {
                 [key: string]: unknown;
