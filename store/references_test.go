@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
 
@@ -20,7 +21,8 @@ func TestSummaryKeepsAddedTools(t *testing.T) {
 		t.Run(format, func(t *testing.T) {
 			k := newKeeper(t, `{"token_budget":1000,"policy":{"strategy":"budget"}}`)
 			summarize := func(through int, messages string) {
-				k.Post("/summaries", fmt.Sprintf(`{"through_seq":%d,"messages":[%s]}`, through, messages), 200)
+				version := jsonscan.Lookup([]byte(k.Do("GET", k.Base, "").Body), "version")
+				k.Post("/summaries", fmt.Sprintf(`{"if_version":%s,"through_seq":%d,"messages":[%s]}`, version, through, messages), 200)
 			}
 			tools := func() (names []string) {
 				_, text := k.read("?format=" + format)

@@ -169,7 +169,9 @@ func TestOnlyACompactOutlastsAPurge(t *testing.T) {
 			source.Post(path, write[path], 200)
 		}
 		imported.Post("/import", `{"context":`+source.Do("GET", source.Base+"?state=true", "").Body+`}`, 200)
-		for _, k := range []keeper{source, imported} {
+		source.Post("/fork", `{"id":"fork"}`, 201)
+		fork := keeper{source.Client.Chat("fork")}
+		for _, k := range []keeper{source, imported, fork} {
 			_, text := k.read("")
 			require.Contains(t, text, "PARAPHRASE", paths)
 			k.Post("/messages/purge?seq=1", "", 202)

@@ -6,22 +6,26 @@ import (
 	"github.com/fastpaca/context-store/store/edit"
 )
 
-// When a hidden message returns, the input of the turn begins with copies of stored messages; see
-// turn.Window.Originals.
+// When a hidden message or an earlier branch returns, the input of the turn has copies of stored messages; see
+// turn.Window.Originals and Returned.
 
 // withCopyMarks returns the messages of a turn whose write follows the seq last. Those that it stores again
 // name their originals.
 func (t *pendingTurn) withCopyMarks(messages [][]byte, last uint64) [][]byte {
-	if len(t.Originals) == 0 {
+	if len(t.Originals)+len(t.Returned) == 0 {
 		return messages
 	}
 	messages = slices.Clone(messages)
-	for n, original := range t.Originals {
-		i := t.firstCopy + n
-		if original > 0 {
-			messages[i] = edit.MarkCopy(messages[i], last+1+uint64(i), original)
+	mark := func(first int, originals []uint64) {
+		for n, original := range originals {
+			i := first + n
+			if original > 0 {
+				messages[i] = edit.MarkCopy(messages[i], last+1+uint64(i), original)
+			}
 		}
 	}
+	mark(t.firstCopy, t.Originals)
+	mark(len(t.input)-len(t.Returned), t.Returned)
 	return messages
 }
 

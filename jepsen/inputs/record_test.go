@@ -100,8 +100,9 @@ func runLongTask(t *testing.T, r *Run) {
 		require.Less(t, status, 300, "%s: %s", request, response)
 	}
 	const question, reply = `{"role":"user","content":"Go on."}`, `{"role":"assistant","content":"Wait."}`
-	post("/messages?create=true", `{"context":{"policy":{"strategy":"manual","config":{"keep_first":1}}},"messages":[`+
-		strings.Join([]string{question, reply, question, reply, reply, reply}, ",")+`]}`)
+	// The id was purged, so only a first question creates it.
+	post("/messages?create=true", `{"context":{"policy":{"strategy":"manual","config":{"keep_first":1}}},"message":`+question+`}`)
+	post("/messages", `{"messages":[`+strings.Join([]string{reply, question, reply, reply, reply}, ",")+`]}`)
 	post("/summaries", `{"through_seq":4,"messages":[`+question+`]}`)
 	post("/summaries/claim", "")
 	post("/messages", `{"messages":[`+strings.Join([]string{question, reply, question, reply, reply}, ",")+`]}`)

@@ -9,8 +9,8 @@ import (
 	"github.com/fastpaca/context-store/ring"
 )
 
-// A turn of the gateway moves messages too, when a hidden one returns before them. It stores them as the
-// client has resent them, so their bytes differ, and each copy names its original instead:
+// A turn of the gateway moves messages too, when a hidden one or an earlier branch returns. It stores them as
+// the client has resent them, so their bytes differ, and each copy names its original instead:
 //
 //	"metadata":{"gateway_copy":{"seq":11,"of":5}}
 //

@@ -49,7 +49,8 @@ func (f *follower) canStoreAgain(found *changes, match *Result) bool {
 	if again := f.turn.Input[from.first:]; len(again) > maxStoredAgain || sizeOf(again) > maxStoredAgainBytes {
 		return false
 	}
-	hasPurged := len(match.Purged) > 0 && slices.Max(match.Purged) >= from.first
+	purged := f.turn.out.Purged
+	hasPurged := len(purged) > 0 && slices.Max(purged) >= from.first
 	if hasPurged || len(f.turn.out.Merged) > 0 || found.outdatedBefore > from.first {
 		return false
 	}

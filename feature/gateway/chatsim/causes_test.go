@@ -190,7 +190,7 @@ var causes = []cause{
 	},
 	{
 		name: "request-is-read", checks: []check{readDeleted},
-		why:     "Limit: the model reads a changed history as it is sent, also a text that the back end has deleted or edited.",
+		why:     "Limit: the model reads a changed history as it is sent, also a text that the back end has edited, or a changed copy of a deleted one.",
 		applies: func(c *chat) bool { return !c.expectsWindow() },
 	},
 	{
