@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/httpd/httpdtest"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/testkit/apiclient"
 )
 
@@ -54,12 +55,20 @@ func TestQuotationOutlastsChangesInAToolLoop(t *testing.T) {
 
 func TestQuotationLosesRemovedText(t *testing.T) {
 	const own, other = "My dog is Biscuit", "likes carrots"
+	// The change withdraws the summary. Without a new one, the next steps would cut the window.
+	summarizedAfter := func(change string) func(*apiclient.ToolLoop) {
+		return func(l *apiclient.ToolLoop) {
+			l.Play(change)
+			version := jsonscan.Lookup([]byte(l.Do("GET", l.Base, "").Want(l.T, 200)), "version")
+			l.Post("/summaries", `{"if_version":`+string(version)+`,"through_seq":60,"messages":[{"role":"user","content":"So far: talk."}]}`, 200)
+		}
+	}
 	for name, c := range map[string]struct {
 		change func(*apiclient.ToolLoop)
 		gone   string
 	}{
-		"remove": {func(l *apiclient.ToolLoop) { l.Play("remove m1") }, own},
-		"purge":  {func(l *apiclient.ToolLoop) { l.Play("purge m1") }, own},
+		"remove": {summarizedAfter("remove m1"), own},
+		"purge":  {summarizedAfter("purge m1"), own},
 		"edit":   {func(l *apiclient.ToolLoop) { l.Play("put m1 Rex") }, own},
 		"delete": {func(l *apiclient.ToolLoop) { l.Do("DELETE", "/v1/contexts/other", "").Want(l.T, 204) }, other},
 		"new owner": {func(l *apiclient.ToolLoop) {
