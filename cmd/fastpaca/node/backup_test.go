@@ -22,6 +22,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/testkit/suite"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 )
@@ -249,8 +250,15 @@ func TestBackupAndRestore(t *testing.T) {
 	original.write("POST", "summary/usage", `{"used_tokens":320,"input_tokens":350}`)
 	original.write("POST", "forked/purge", "")
 	second := original.backUp(repo, backup.Options{})
-	require.EqualValues(t, 2, second.ReadContexts)
 	want := original.readAll()
+	reread := 0
+	for id := range want {
+		sharedItsPack := id != "/" && state.Of([]byte(id)) == state.Of([]byte("forked"))
+		if id == "long" || id == "summary" || sharedItsPack {
+			reread++
+		}
+	}
+	require.EqualValues(t, reread, second.ReadContexts)
 	_, err := repo.Verify(ctx, "", nil)
 	require.NoError(t, err)
 
