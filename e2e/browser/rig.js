@@ -48,8 +48,15 @@ export async function runCases({ server, browser }, cases, more = {}) {
  * @param {any} locator
  */
 export async function waitUntilInView(locator) {
-  await locator.page().waitForFunction(node => {
-    const { left, bottom } = [...node.getClientRects()].at(-1) ?? {};
-    return bottom && node.contains(document.elementFromPoint(left + 3, bottom - 5));
-  }, await locator.elementHandle());
+  /** @param {Element} node */
+  const isInView = node => {
+    const { left = 0, bottom = 0 } = [...node.getClientRects()].at(-1) ?? {};
+    return bottom > 0 && node.contains(document.elementFromPoint(left + 3, bottom - 5));
+  };
+  const deadline = Date.now() + busy;
+  // Each look finds the element again, since a view may have replaced it.
+  while (!(await locator.evaluate(isInView))) {
+    assert.ok(Date.now() < deadline, `${locator} is not in view`);
+    await locator.page().waitForTimeout(50);
+  }
 }
