@@ -12,7 +12,8 @@ const billOf = calls => `${number(100 * calls)} in (${number(40 * calls)} cached
 export default async ({ server, browser }) => {
   await server.start({});
   const api = (path, body, method) => server.api('/v1/contexts/' + path, body, { method });
-  const create = (id, messages, user = 'u7') => api(`${id}/messages?create=true`, { context: { policy: 'budget', metadata: { user } }, messages });
+  const policy = { strategy: 'budget', config: { keep_first: 0 } }; // so that a summary hides the first message
+  const create = (id, messages, user = 'u7') => api(`${id}/messages?create=true`, { context: { policy, metadata: { user } }, messages });
   const page = await (await browser.newContext({ locale: 'en-US' })).newPage();
   page.setDefaultTimeout(120_000);
   const errors = [];

@@ -58,9 +58,9 @@ async function seesReason(page) {
   const rows = page.getByRole('table');
   await rows.focus();
   await page.keyboard.press('Home');
-  const first = page.locator('[aria-rowindex="1"]');
-  await first.getByText('over the budget').waitFor();
-  await first.getByText('Question 0').waitFor();
+  await page.locator('[aria-rowindex="1"] .window').getByText('Question 0').waitFor(); // it is pinned
+  const second = page.locator('[aria-rowindex="2"]');
+  await second.getByText('over the budget').waitFor();
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('Enter');
@@ -73,7 +73,7 @@ async function seesReason(page) {
   await page.getByLabel('Budget in tokens, exactly').fill('5000');
   await page.keyboard.press('Enter');
   await page.getByText('The model gets all 80 messages').waitFor();
-  await first.getByText('over the budget').waitFor({ state: 'detached' });
+  await second.getByText('over the budget').waitFor({ state: 'detached' });
   await page.getByRole('button', { name: 'See the request' }).click();
   await dialog.getByLabel('Format').selectOption('anthropic');
   await dialog.getByText('"tool_use_id": "c0"').waitFor();
