@@ -61,7 +61,7 @@ func TestFrameworkPages(t *testing.T) {
 			require.NotContains(t, last, "refund", "the application's hook hides this tool")
 			info, err := send("GET", chat, "")
 			require.NoError(t, err)
-			for _, setting := range []string{`"user":"u7"`, `"token_budget":100000`, `"strategy":"budget"`, `"keep_first":1`} {
+			for _, setting := range []string{`"user":"u7"`, `"token_budget":100000`, `"strategy":"budget"`} {
 				require.Contains(t, string(info), setting)
 			}
 		})

@@ -206,3 +206,11 @@ test("lists have only the owner's chats", async () => {
     assert.equal((await store.listSubkeys({ projectKey: 'p', sessionId: 's' })).length, count);
   }
 });
+
+test("the Claude Agent SDK's store lists the sessions of an owner with four fields", async () => {
+  const store = new FastpacaSessionStore({ client, owner: { region: 'eu', org: 'o', team: 't', user: crypto.randomUUID() } });
+  const key = { projectKey: 'p', sessionId: crypto.randomUUID() };
+  for (const one of [key, { ...key, subpath: 'agent' }, { ...key, projectKey: 'other' }]) await store.append(one, [{ type: 'user', message: item }]);
+  assert.deepEqual((await store.listSessions('p')).map(({ sessionId }) => sessionId), [key.sessionId]);
+  assert.deepEqual(await store.listSubkeys(key), ['agent']);
+});

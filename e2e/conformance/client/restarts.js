@@ -54,7 +54,8 @@ for await (const message of chat.messages({ pageSize: 7 })) history.push(message
 assert.deepEqual(history, expected);
 
 // Whoever follows a long history from its beginning gets the older messages, too, from the disk.
-const long = await fastpaca.context('long', {});
+// The policy `budget` would keep them in memory.
+const long = await fastpaca.context('long', { budget: 8000, policy: { strategy: 'last_n' } });
 for (let n = 0; n < 3; n++) await long.append(Array(100).fill({ role: 'user', content: 'x'.repeat(20_000) }));
 await long.delete();
 for (let fromDisk = 0; fromDisk === 0;) {

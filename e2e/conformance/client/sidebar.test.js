@@ -25,7 +25,7 @@ test('the sidebar merges pages and events by group', { timeout: 300_000 }, async
   const owner = { user: 'u7' };
   const list = async options => {
     const ids = [];
-    for await (const { id } of client.contexts({ owner, ...options })) ids.push(id);
+    for await (const { id } of client.contexts({ owner, fold: false, ...options })) ids.push(id);
     return ids;
   };
   await client.getOrCreate('trip', { owner });

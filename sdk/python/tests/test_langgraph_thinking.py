@@ -167,7 +167,8 @@ class Thinking(unittest.TestCase):
         ):
             with self.subTest(about=about):
                 prompts = self.talk(shape=shape, about=about, judge=None).prompts
-                self.assertNotIn("q1", [one.id for one in prompts[-1]], "no cut")
+                # The note for a reply that was cut has no id.
+                self.assertIn(None, [one.id for one in prompts[-1]], "no cut")
                 replies = [one for one in itertools.chain(*prompts) if one.text.startswith("R")]
                 self.assertTrue(all(map(signatures_of, replies)))
 

@@ -8,7 +8,7 @@
  * stands there as the API has it, so that the context's window and pages can show it. The rest of
  * the entry is in `metadata.claude`.
  */
-import { asBegunWork, batches, beginTurn, collect, found, ownedClientOf, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
+import { asBegunWork, batches, beginTurn, collect, found, ownedClientOf, serverOwnerOf, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
 import { join, split, type Chunked } from './claude/chunks.js';
 import type { FastpacaClient } from './client.js';
 import type { ContextConfig, ContextInfo } from './types.js';
@@ -59,6 +59,8 @@ interface Summary {
 const NAMES: OwnNames<FastpacaSessionStoreOptions> = { owner: 1, prefix: 1, context: 1 };
 const ID_MAX_BYTES = 255;
 const SUMMARIES_AT_ONCE = 16;
+/** The server filters a list by at most so many fields, the owner's included. */
+const FILTER_FIELDS_MAX = 4;
 
 export class FastpacaSessionStore {
   private readonly client: FastpacaClient;
@@ -188,7 +190,9 @@ export class FastpacaSessionStore {
   }
 
   private async contexts(metadata: Record<string, string>): Promise<ContextInfo[]> {
-    const filter = Object.entries(metadata).map(([name, value]) => [`metadata[${name}]`, value]);
+    const fields = Object.entries(metadata);
+    const ownerFields = Object.keys(serverOwnerOf(this.client) ?? {});
+    const filter = fields.slice(0, FILTER_FIELDS_MAX - ownerFields.length).map(([name, value]) => [`metadata[${name}]`, value]);
     const contexts: ContextInfo[] = [];
     let cursor: string | null | undefined;
     do {
@@ -197,7 +201,7 @@ export class FastpacaSessionStore {
       contexts.push(...page.contexts);
       cursor = page.next_cursor;
     } while (cursor !== null);
-    return contexts;
+    return contexts.filter(info => fields.every(([name, value]) => info.metadata[name] === value));
   }
 }
 
