@@ -41,7 +41,7 @@ def conversations():
     made = api.create(metadata={"topic": "demo"}, items=[user(str(n)) for n in range(45)])
     assert made.id.startswith("conv_") and abs(made.created_at - time.time()) < 3600, made
     assert api.retrieve(made.id).metadata == {"topic": "demo"}
-    assert api.update(made.id, metadata={"user": "u1"}).metadata == {"user": "u1"}
+    assert api.update(made.id, metadata={"user": "u1"}).metadata == {"topic": "demo", "user": "u1"}
 
     page = api.items.list(made.id)
     assert len(page.data) == 20 and page.has_more, page

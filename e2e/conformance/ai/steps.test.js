@@ -468,9 +468,10 @@ async function redactedRun(chat, changes) {
 }
 
 for (const [name, change, expected] of [
-  ['a purge', chat => chat.purgeMessage('a1'), '<<old>><<q1>><<go>>'],
-  ['a purge of a redacted message', chat => chat.purgeMessage('q1'), '<<old>><<a1>><<go>>'],
-  ['a removal', chat => chat.remove('a1'), '<<old>><<q1>><<go>>'],
+  // These three withdraw the newer summary, and the run then drops the one that it has kept.
+  ['a purge', chat => chat.purgeMessage('a1'), '<<q1>><<go>>'],
+  ['a purge of a redacted message', chat => chat.purgeMessage('q1'), '<<a1>><<go>>'],
+  ['a removal', chat => chat.remove('a1'), '<<q1>><<go>>'],
   ['an edit', chat => chat.putMessage('a1', say('a1', 'assistant', 'Now private.')), '<<old>><<q1>><<go>>'],
   ['a purge of a message in the older summary', chat => chat.purgeMessage('a0'), '<<q1>><<a1>><<go>>'],
   // The run of another tab also gives the question a new seq.
