@@ -13,9 +13,11 @@ var (
 	comment = regexp.MustCompile(`(?m)^ *(?:/\*\*(?:[^*]|\*+[^*/])*\*+/|// .*)\n`)
 	// annotation is a type within a line, which only the type check needs.
 	annotation = regexp.MustCompile(`/\*\* @type \{[^*\n]*\} \*/ `)
-	// layout is indentation, empty lines, and comments at the end of a line. No string of a module
-	// spans lines, or has two slashes between spaces.
-	layout = regexp.MustCompile(`(?m)^\s+| +// .*`)
+	// endComment is at the end of a line. No string of a module has two slashes between spaces.
+	endComment = regexp.MustCompile(` +// .*`)
+	// layout is indentation and empty lines, and the line break between punctuation and an indented
+	// line. No string of a module spans lines.
+	layout = regexp.MustCompile(`(?m)([{},;])\n+ +|^\s+`)
 	// styleLayout is the comments and indentation of a style sheet, and the spaces beside its punctuation.
 	styleLayout = regexp.MustCompile(`(?m)/\*[^*]*\*/|^ +| *([{};]) *|([:,]) +`)
 )
@@ -24,7 +26,7 @@ var (
 // becomes a function that returns its exports, and keeps its other names to itself:
 //
 //	import { el } from './dom.js';      const $list = (() => {
-//	export const toQuery = …;       →   const { el } = $dom;
+//	export const toQuery = …;       →   const{el}=$dom;
 //	                                    const toQuery = …;
 //	                                    return { toQuery }; })();
 func bundle(name string) (string, error) {
@@ -51,8 +53,13 @@ func bundle(name string) (string, error) {
 		for _, found := range exported.FindAllSubmatch(module, -1) {
 			names = append(names, string(found[2]))
 		}
-		text := exported.ReplaceAllString(importLine.ReplaceAllString(string(module), "const $1 = $$$2;\n"), "$1")
-		text = layout.ReplaceAllString(text, "")
+		text := importLine.ReplaceAllStringFunc(string(module), func(line string) string {
+			found := importLine.FindStringSubmatch(line)
+			return "const" + strings.ReplaceAll(found[1], " ", "") + "=$" + found[2] + ";\n"
+		})
+		text = exported.ReplaceAllString(text, "$1")
+		text = endComment.ReplaceAllString(text, "")
+		text = layout.ReplaceAllString(text, "$1")
 		fmt.Fprintf(&script, "const $%s = (() => {\n%sreturn { %s };\n})();\n", name, text, strings.Join(names, ", "))
 		return nil
 	}

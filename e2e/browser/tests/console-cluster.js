@@ -15,6 +15,7 @@ export default async ({ server, open }) => {
   await page.getByRole('dialog').getByText('a reboot needs no drain').waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Drain anyway' }).click();
   await node.getByText('removed').waitFor(); // once it is empty
+  await page.locator('.nodes:focus').waitFor(); // its button is gone, and another node's must not get the focus
   await page.getByText('can lose nothing').waitFor();
   const status = await server.api('/v1/cluster');
   const drained = status.nodes.find(({ name }) => name === 'fastpaca-3');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { lines, runCases, user } from '../rig.js';
 
-export default tools => runCases(tools, [createsTheFirstChat, keepsTheBudget, restores]);
+export default tools => runCases(tools, [createsTheFirstChat, keepsTheBudget, restores, focusStaysWithItsChat, focusOutlivesItsControl]);
 
 async function createsTheFirstChat({ open }) {
   const page = await open('');
@@ -52,4 +52,38 @@ async function restores({ open, api, create }) {
     await page.getByRole('button', { name: 'Rename' }).waitFor();
     assert.equal((await api('binned')).status, 'active');
   }
+}
+
+async function focusStaysWithItsChat({ open, api, create }) {
+  // With one title, the buttons of all rows have the same names.
+  for (const id of ['twin-a', 'twin-b', 'twin-c']) await create(id, lines(1), { metadata: { title: 'Twin' } });
+  const page = await open('#/?q=twin-');
+  const row = page.getByRole('listitem').filter({ hasText: 'twin-a' });
+  await row.getByRole('button', { name: 'Delete…' }).press('Enter');
+  await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).press('Enter');
+  await row.locator(':focus', { hasText: 'Purge…' }).waitFor();
+
+  // The row changes behind a dialog.
+  const other = page.getByRole('listitem').filter({ hasText: 'twin-b' });
+  await other.getByRole('button', { name: 'Rename' }).press('Enter');
+  await api('twin-b/messages', { message: user('More.') });
+  await page.getByText('2 messages').waitFor();
+  await page.keyboard.press('Escape');
+  await other.locator(':focus', { hasText: 'Rename' }).waitFor();
+
+  await api('twin-b/purge', {});
+  await page.locator('.contexts:focus').waitFor();
+}
+
+async function focusOutlivesItsControl({ open, create }) {
+  await create('paged', lines(60));
+  const page = await open('#/c/paged?seq=1');
+  await page.getByRole('button', { name: 'Show later messages' }).press('Enter');
+  await page.locator('[data-seq="51"]:focus').waitFor();
+
+  await page.getByRole('link', { name: 'Window' }).click();
+  await page.getByLabel('Budget in tokens, exactly').fill('900');
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: 'Back to' }).press('Enter');
+  await page.locator('fp-budget:focus').waitFor();
 }

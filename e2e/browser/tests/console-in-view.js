@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { assistant, lines, runCases, user, waitUntilInView } from '../rig.js';
 
-export default tools => runCases(tools, [opensAtTheWord, followsAReply, readsInLandscape]);
+export default tools => runCases(tools, [opensAtTheWord, followsAReply, keepsTheSelection, readsInLandscape]);
 
 const phone = { width: 390, height: 780 };
 const filler = sentences => 'The parcel is on its way to the depot.\n\n'.repeat(sentences);
@@ -61,6 +61,22 @@ async function followsAReply({ open, api, create }) {
   await api('long/messages', { message: assistant(`${filler(30)}**Done.**`) });
   await page.locator('strong', { hasText: 'Done.' }).waitFor();
   await waitUntilInView(page.getByText('Third.'));
+}
+
+async function keepsTheSelection({ open, api, create }) {
+  await create('copied', lines(3));
+  const page = await open('#/c/copied');
+  const selection = () => page.evaluate(() => getSelection().toString().trim());
+  await page.getByText('Line 1.').click({ clickCount: 3 });
+  await api('copied/messages', { message: user('Meanwhile.') });
+  await page.getByText('Meanwhile.').waitFor();
+  assert.equal(await selection(), 'Line 1.');
+
+  const { offset } = await api('copied/drafts/a', { offset: 0, text: 'First.', ttl_ms: 300_000 });
+  await page.getByText('First.').evaluate(node => getSelection().selectAllChildren(node));
+  await api('copied/drafts/a', { offset, text: ' Second.', ttl_ms: 300_000 });
+  await page.getByText('Second.').waitFor();
+  assert.equal(await selection(), 'First.');
 }
 
 async function readsInLandscape({ open, create }) {

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { assistant, headers, lines, runCases, user } from '../rig.js';
 
-export default tools => runCases(tools, [restoresAndPurges, endsWithItsToken, rejectsABudget, listKeepsUp, survivesARestart, noticesAFrozenNode]);
+export default tools => runCases(tools, [
+  restoresAndPurges, dialogsDropPurgedText, hitsDropPurgedText, endsWithItsToken, rejectsABudget, listKeepsUp, survivesARestart, noticesAFrozenNode,
+]);
 
 /** Opens a conversation in both views, and returns a function that runs a step in each. */
 async function inBothViews(open, id, options) {
@@ -33,6 +35,35 @@ async function restoresAndPurges({ open, api, create }) {
   await both(sees('Another owner.'));
 }
 
+async function dialogsDropPurgedText({ open, api, create }) {
+  await create('quoted', [user('A quokka.'), assistant('A wombat.'), user('A koala.')]);
+  const page = await open('#/c/quoted?view=window');
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'See the request' }).click();
+  await sees('A wombat.')(dialog);
+  await api('quoted/messages/purge?seq=2', {});
+  await sees('A wombat.', 'detached')(dialog);
+  await sees('A koala.')(dialog);
+}
+
+async function hitsDropPurgedText({ open, api, create }) {
+  await create('herd', [user('An old yak.'), user('A young yak.')]);
+  await create('stray', [user('A stray yak.')]);
+  const list = await open('#/?q=yak');
+  const transcript = await open('#/c/herd?q=yak');
+  await sees('3 matching messages')(list);
+  await sees('2 matching messages')(transcript);
+  // A paused view gets no event.
+  await transcript.getByRole('button', { name: 'Live' }).click();
+  await api('stray/purge', {});
+  await api('herd/messages/purge?seq=1', {});
+  await transcript.getByRole('button', { name: 'Paused' }).click();
+  for (const page of [list, transcript]) {
+    await sees(/^1 matching message/)(page);
+    assert.match(await page.locator('.hits').textContent(), /^A young yak/);
+  }
+}
+
 async function endsWithItsToken({ server, open, api, create, token }) {
   await create('own', lines(2));
   const { token: key } = await token({ contexts: ['own'], scopes: ['read'] });
@@ -58,6 +89,12 @@ async function rejectsABudget({ open, api, create }) {
   await page.keyboard.press('Enter');
   await page.getByRole('button', { name: /^Try \d/ }).waitFor();
   for (const text of [/^The model gets/, 'A long question.', 'for the model', /of 1,000,000 tokens/]) assert.ok(await page.getByText(text).first().isHidden(), text);
+  // The header does not depend on the window.
+  await api('tight/metadata', { metadata: { title: 'Renamed meanwhile' } }, 'PATCH');
+  await api('tight', undefined, 'DELETE');
+  await page.getByRole('heading', { name: 'Renamed meanwhile' }).waitFor();
+  await page.getByRole('button', { name: 'Restore' }).waitFor();
+  await api('tight/restore', {});
   await api('tight/messages', { message: { ...user('Hi'), token_count: 1 } });
   await page.getByRole('button', { name: 'Back to' }).click();
   await sees('The model gets all 2 messages')(page);

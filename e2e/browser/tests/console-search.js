@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { lines, runCases, user } from '../rig.js';
 
-export default tools => runCases(tools, [findsEqualSigns, findsTags, usesLocalTime, pagesAPeriod, findsDeleted, keepsToItsToken, goesBack]);
+export default tools => runCases(tools, [findsEqualSigns, findsTags, usesLocalTime, pagesAPeriod, pagesABatch, findsDeleted, keepsToItsToken, goesBack, resumes]);
 
 const hitsOf = page => page.locator('.hits bdi:first-child:not(.meta *)').allTextContents();
 
@@ -64,6 +64,18 @@ async function pagesAPeriod({ open, api }) {
   }
 }
 
+async function pagesABatch({ open, api }) {
+  // More messages have one time than a search returns.
+  await importAt(api, 'batch', ['2018-05-01T12:00:00.000Z', ...Array(230).fill('2018-05-02T12:00:00.000Z')]);
+  for (const view of ['#/', '#/c/batch']) {
+    const page = await open(view);
+    await search(page, 'before:2019-01-01', 'The newest 100 matching messages');
+    await page.getByRole('button', { name: 'Show earlier matches' }).click();
+    await page.getByText(/^231 matching messages/).waitFor();
+    assert.deepEqual(await hitsOf(page), Array.from({ length: 231 }, (_, i) => `batch ${231 - i}`));
+  }
+}
+
 async function findsDeleted({ open, api, create }) {
   await create('binned', [user('A walrus.')]);
   await api('binned', undefined, 'DELETE');
@@ -102,4 +114,18 @@ async function goesBack({ open, create }) {
   assert.equal(await page.getByRole('dialog').count(), 0);
   await page.goBack();
   assert.equal(await page.getByRole('searchbox', { name: 'Search by words' }).inputValue(), 'visit');
+}
+
+async function resumes({ server, open, create }) {
+  await create('outage', [user('A narwhal.')]);
+  const pages = [await open('#/'), await open('#/c/outage')];
+  for (const page of pages) await page.getByText('A narwhal.').waitFor();
+  await server.kill();
+  for (const page of pages) {
+    await search(page, 'narwhal', 'The search waits for the server');
+    await page.locator('#reason').getByText('does not respond').waitFor();
+    assert.ok(await page.locator('main').getByText('does not respond').count() <= 1, 'the error is not repeated');
+  }
+  await server.start();
+  for (const page of pages) await page.getByText('1 matching message').waitFor();
 }

@@ -1,6 +1,6 @@
 // The bar and the slider that answer "what would the model get with 8k?"
 
-import { compact, count, el, put, svg } from './dom.js';
+import { compact, count, el, keepFocus, put, svg } from './dom.js';
 import { cutsByBudget, expectsSummaries } from './reasons.js';
 
 const smallest = 100;
@@ -84,8 +84,10 @@ export class Budget extends HTMLElement {
     // Writing even the same number would drop the user's selection.
     if (!this.typing && this.number.value !== String(this.tokens)) this.number.value = String(this.tokens);
     put(this.back, `Back to ${count(this.own)} tokens`);
-    this.back.hidden = this.budget === undefined;
-    this.save.hidden = this.budget === undefined || !this.maySave;
+    keepFocus(this, () => {
+      this.back.hidden = this.budget === undefined;
+      this.save.hidden = this.budget === undefined || !this.maySave;
+    });
   }
 
   /** @param {import('./window.js').Window} window */

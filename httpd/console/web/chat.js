@@ -2,6 +2,7 @@
 
 import { ApiError, contextPath, get } from './api.js';
 import { Connection } from './connection.js';
+import { refreshDialogs } from './details.js';
 import { el, foreign, keepFocus, put } from './dom.js';
 import { follow } from './follow.js';
 import { controls, titleOf, views } from './manage.js';
@@ -92,6 +93,7 @@ export class Chat extends HTMLElement {
     if (JSON.stringify(context) !== this.seen) {
       this.seen = JSON.stringify(context);
       if (!this.streaming) this.forget(); // no event has said what was edited
+      if (this.isConnected) refreshDialogs();
       await (this.created ? this.refresh() : this.open());
       this.created = context.created_at;
     }
@@ -111,7 +113,6 @@ export class Chat extends HTMLElement {
     this.streaming = true;
     const opened = await follow(this.id_, version, signal, event => {
       this.event(event);
-      if (event.erased) this.dropPurged(event.erased);
       if (event.type === 'draft') return;
       this.seen = '';
       this.connection.updateSoon();
@@ -120,17 +121,6 @@ export class Chat extends HTMLElement {
     this.event({ type: 'closed' });
     // A stream that was rejected is tried again with the next regular read.
     if (opened) setTimeout(() => this.connection.updateSoon(), reopenPause);
-  }
-
-  /**
-   * Closes the dialog of a message that was purged.
-   * @param {{from_seq: number, to_seq: number}[]} ranges
-   */
-  dropPurged(ranges) {
-    for (const dialog of document.querySelectorAll('dialog')) {
-      const seq = Number(dialog.dataset.message);
-      if (ranges.some(range => range.from_seq <= seq && seq <= range.to_seq)) dialog.close();
-    }
   }
 
   /** @param {boolean} missing If not, the connection says why. */

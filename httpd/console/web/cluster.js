@@ -4,7 +4,7 @@ import { may } from './access.js';
 import { call, get, send } from './api.js';
 import { Connection } from './connection.js';
 import { openDialog } from './details.js';
-import { count, el, foreign, notice, put, some, svg } from './dom.js';
+import { count, el, foreign, keepFocus, notice, put, some, svg } from './dom.js';
 import { Load } from './load.js';
 import { parse } from './metrics.js';
 
@@ -93,12 +93,10 @@ export class Cluster extends HTMLElement {
     const now = JSON.stringify(nodes);
     if (now === this.drawn) return; // a button that somebody is about to press stays
     this.drawn = now;
-    const focused = this.contains(document.activeElement) ? document.activeElement?.getAttribute('data-node') : undefined;
-    const list = /** @type {Element} */ (this.nodes);
-    put(list, nodes.map((node, i) => {
+    const cards = nodes.map((node, i) => {
       const state = stateOf(node);
       const lag = node.lag ?? 0;
-      return el('li', { class: state },
+      return el('li', { class: state, 'data-owner': node.name },
         el('h2', {}, el('span', { class: `dot node-${i % colours}`, 'aria-hidden': 'true' }), foreign(node.name)),
         el('p', {}, el('span', { class: 'chip verdict ' + state }, state), state === 'draining' && isAway(node) && el('span', { class: 'chip away' }, 'away'),
           node.unfit && el('span', { class: 'chip away' }, `unfit to lead: ${node.unfit}`),
@@ -109,10 +107,10 @@ export class Cluster extends HTMLElement {
         state === 'removed' ? el('p', {}, 'It is empty: stop it. To join again it needs an empty data directory.') : el('dl', {}, [['Address', node.address], ['Leads', `${node.leading} of ${shards} shards`], ['Replicas', count(node.replicas)], ['Lag', some(lag, 'entry').replace('entrys', 'entries')]]
           .map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, foreign(value))))),
         may.drain && nodes.length > 1 && state !== 'removed' && (state === 'draining'
-          ? el('button', { 'data-node': node.name, onclick: () => this.change(node.name, 'undrain') }, 'Undrain')
-          : el('button', { 'data-node': node.name, onclick: () => this.drain(node.name, node.drain_warning) }, 'Drain…')));
-    }));
-    if (focused) /** @type {HTMLElement | undefined} */ ([...list.querySelectorAll('button')].find(button => button.getAttribute('data-node') === focused))?.focus();
+          ? el('button', { onclick: () => this.change(node.name, 'undrain') }, 'Undrain')
+          : el('button', { onclick: () => this.drain(node.name, node.drain_warning) }, 'Drain…')));
+    });
+    keepFocus(this.nodes, () => put(this.nodes, cards));
   }
 
   /**

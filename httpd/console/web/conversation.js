@@ -52,16 +52,18 @@ export class Conversation extends Chat {
 
   /** Reads the context and its window. */
   async read() {
-    const { budget } = this.budget;
-    const [context, answer] = await Promise.all([get(`${this.path}?edits=true`), getWindow(this.path, budget)]);
-    this.langGraph ||= await this.isLangGraph(context, answer);
+    // The context comes first, since it is shown also if the chosen budget has no window.
+    const context = await get(`${this.path}?edits=true`);
     this.context = context;
-    this.log.last = Math.max(this.log.last, context.last_seq);
-    this.places = new Map((context.edits?.moved ?? []).map((/** @type {[number, number]} */ [place, seq]) => [seq, place]));
-    this.window = new Window(answer, context, budget);
     this.budget.own = context.token_budget;
     this.budget.maySave = may.write && context.status === 'active';
     if (this.budget.budget === context.token_budget) this.budget.budget = undefined;
+    const { budget } = this.budget;
+    const answer = await getWindow(this.path, budget);
+    this.langGraph ||= await this.isLangGraph(context, answer);
+    this.log.last = Math.max(this.log.last, context.last_seq);
+    this.places = new Map((context.edits?.moved ?? []).map((/** @type {[number, number]} */ [place, seq]) => [seq, place]));
+    this.window = new Window(answer, context, budget);
   }
 
   /**
@@ -125,7 +127,7 @@ export class Conversation extends Chat {
     put(this.sliding, window.slides && [
       `The window slides: the policy ${context.policy.strategy} keeps the newest ${count(context.policy.config.limit)} messages, `,
       'so its start keeps moving, and requests miss the prompt cache. Set ', el('code', {}, '"policy":"budget"'), ', which cuts in steps.']);
-    put(this.problem);
+    keepFocus(this, () => put(this.problem));
     this.classList.remove('rejected');
     this.budget.show();
     this.budget.draw(window);
@@ -339,6 +341,8 @@ export class Conversation extends Chat {
    */
   showRejection({ body, message }) {
     const needed = body?.needed_tokens;
+    this.showHeader();
+    this.budget.show();
     this.classList.add('rejected');
     put(this.sentence);
     keepFocus(this.problem, () => put(this.problem, needed ? [

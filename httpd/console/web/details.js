@@ -1,7 +1,7 @@
 // Dialogs: one message in full, and a request as a model provider gets it.
 
 import { contextPath, curl, get } from './api.js';
-import { bytes, clock, copy, count, el, foreign, json, put } from './dom.js';
+import { bytes, clock, copy, count, el, foreign, json, keepFocus, noteFocus, put } from './dom.js';
 import { blocks, getMessages, isUsers, roleOf } from './text.js';
 import { getWindow } from './window.js';
 
@@ -15,7 +15,13 @@ const pieceLength = 20_000;   // characters: a browser lays out one block of 1 M
  * @returns {HTMLDialogElement}
  */
 export function openDialog(title, ...children) {
-  const dialog = el('dialog', { 'aria-label': title, onclose: () => dialog.remove() },
+  const refocus = noteFocus(document.querySelector('main > *') ?? document.body);
+  const onclose = () => {
+    dialog.remove();
+    // The view may have replaced the control that has opened the dialog.
+    if (document.activeElement === document.body) refocus();
+  };
+  const dialog = el('dialog', { 'aria-label': title, onclose },
     el('header', {}, el('h2', {}, title), el('button', { class: 'quiet', 'aria-label': 'Close', onclick: () => dialog.close() }, '✕')),
     ...children);
   dialog.addEventListener('click', (/** @type {Event} */ event) => event.target === dialog && dialog.close());
@@ -27,6 +33,34 @@ export function openDialog(title, ...children) {
 /** Removes the dialogs of a view that leaves the page. One of the class "lasting" outlives its view. */
 export function dropDialogs() {
   for (const dialog of document.querySelectorAll('dialog:not(.lasting)')) dialog.remove();
+}
+
+/** Has the dialogs that quote a conversation read it again, so that they keep no purged text. */
+export function refreshDialogs() {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.dispatchEvent(new Event('outdated'));
+}
+
+/**
+ * Fills a dialog, now and with each refreshDialogs.
+ * @param {HTMLDialogElement} dialog
+ * @param {HTMLElement} body
+ * @param {() => Promise<{source: string, children: any[]}>} read Returns the children of body, and all text that they can show.
+ * @returns {() => Promise<void>} Fills it again.
+ */
+function keepFilled(dialog, body, read) {
+  let last = 0;
+  let shown = '';
+  const fill = async () => {
+    const turn = ++last;
+    const { source, children } = await read().catch(({ message }) => ({ source: message, children: [el('p', { class: 'error' }, message)] }));
+    // The same text keeps its elements, with what its reader has unfolded or selected.
+    if (turn !== last || source === shown) return;
+    shown = source;
+    keepFocus(dialog, () => put(body, ...children));
+  };
+  dialog.addEventListener('outdated', fill);
+  fill();
+  return fill;
 }
 
 /**
@@ -122,39 +156,40 @@ async function showSummary(id, turn) {
  * @param {(seq: number) => void} go Called when the dialog closes, with the message to go on from.
  * @param {import('./record.js').Turn} [turn] The reply that fate is about; undefined for the current window.
  */
-export async function showMessage(id, seq, fate, go, turn) {
+export function showMessage(id, seq, fate, go, turn) {
   const reply = turn?.seq;
   const body = el('div', { class: 'scroll', tabindex: 0 }, 'Loading…');
   const dialog = openDialog(`Message ${count(seq)}`, body);
-  dialog.dataset.message = String(seq);
   let next = seq;
   dialog.addEventListener('close', () => go(next));
-  try {
+  let hadText = false;
+  keepFilled(dialog, body, async () => {
     const { messages: [message] } = await getMessages(`${contextPath(id)}/messages?from_seq=${seq}&limit=1`);
+    if (hadText && message.erased) dialog.close();
+    hadText = !message.erased;
     const given = reply ? `The model got it for reply #${reply}. ` : 'The model gets this message. ';
     const own = blocks(message);
     const raw = JSON.stringify(message);
     // The message is shown also if its window cannot be read.
     const summary = fate?.tone === 'summary' && await showSummary(id, turn).catch(error => el('p', { class: 'error' }, error.message));
-    put(body,
+    const others = await partners(id, seq, own);
+    const children = [
       fate && el('p', { class: 'fate ' + fate.tone },
         el('strong', {}, fate.given ? given : `Left out${reply ? ` of reply #${reply}` : ''}: ${fate.label}. `), fate.why, ' ', fate.remedy),
       el('p', { class: 'dim' }, foreign(roleOf(message)), ` · ${count(message.token_count ?? 0)} tokens · ${clock(message.inserted_at)} · ${bytes(raw.length)}`,
         message.id && [' · id ', foreign(String(message.id))]),
       own.length ? own.map(block => showBlock(block, block.kind === 'text' && isUsers(message))) : el('p', { class: 'dim' }, 'It has no text.'),
-      el('div', { class: 'partners' }),
+      el('div', { class: 'partners' }, others.flatMap((/** @type {any} */ other) => [
+        el('button', { class: 'link', onclick: () => { next = other.seq; dialog.close(); } }, `Message ${count(other.seq)} has the ${other.block.kind}`),
+        showBlock(other.block)])),
       summary,
       el('details', { ontoggle: (/** @type {any} */ event) => {
         if (event.target.open && event.target.children.length === 1) event.target.append(long(json(message)));
       } }, el('summary', {}, 'JSON as stored')),
-      el('p', {}, el('button', { onclick: () => copy(raw) }, 'Copy JSON')));
-    const others = await partners(id, seq, own);
-    put(/** @type {Element} */ (body.querySelector('.partners')), others.map((/** @type {any} */ other) => [
-      el('button', { class: 'link', onclick: () => { next = other.seq; dialog.close(); } }, `Message ${count(other.seq)} has the ${other.block.kind}`),
-      showBlock(other.block)]).flat());
-  } catch (error) {
-    put(body, el('p', { class: 'error' }, /** @type {Error} */ (error).message));
-  }
+      el('p', {}, el('button', { onclick: () => copy(raw) }, 'Copy JSON')),
+    ];
+    return { source: JSON.stringify([raw, others, summary && summary.textContent]), children };
+  });
 }
 
 const formats = {
@@ -171,27 +206,21 @@ const formats = {
  */
 export function showRequest(id, budget) {
   const body = el('div', { class: 'scroll', tabindex: 0 });
-  let shown = '';
-  let last = 0;
-  const choice = el('select', { onchange: load }, Object.entries(formats).map(([value, name]) => el('option', { value }, name)));
+  let text = '';
+  const choice = el('select', { onchange: () => fill() }, Object.entries(formats).map(([value, name]) => el('option', { value }, name)));
   const path = () => {
     const query = new URLSearchParams({ ...(budget && { budget_tokens: String(budget) }), ...(choice.value && { format: choice.value }) });
     return `${contextPath(id)}/context${query.size ? '?' + query : ''}`;
   };
-  async function load() {
-    const turn = ++last;
-    try {
-      const { messages, system } = await get(path());
-      if (turn !== last) return;
-      shown = json(system === undefined ? messages : { system, messages });
-      put(body, long(shown));
-    } catch (error) {
-      if (turn === last) put(body, el('p', { class: 'error' }, /** @type {Error} */ (error).message));
-    }
-  }
-  openDialog('What the model gets',
+  const dialog = openDialog('What the model gets',
     el('div', { class: 'tools' }, el('label', {}, 'Format ', choice),
-      el('button', { onclick: () => copy(shown) }, 'Copy JSON'), el('button', { onclick: () => copy(curl(path())) }, 'Copy as curl')),
+      el('button', { onclick: () => copy(text) }, 'Copy JSON'), el('button', { onclick: () => copy(curl(path())) }, 'Copy as curl')),
     body);
-  return load();
+  const fill = keepFilled(dialog, body, async () => {
+    const wanted = path();
+    const { messages, system } = await get(wanted);
+    const source = json(system === undefined ? messages : { system, messages });
+    if (wanted === path()) text = source; // the format may have changed meanwhile
+    return { source, children: [long(source)] };
+  });
 }

@@ -41,36 +41,54 @@ function fill(node, props, children) {
 }
 
 /**
- * Replaces the children of an element.
+ * Replaces the children of an element. Those that stay are not inserted again, so their text stays selected.
  * @param {Element} node
  * @param {...(Child | Child[])} children
  */
 export function put(node, ...children) {
   const list = children.flat().filter(child => child !== null && child !== undefined && child !== false);
-  node.replaceChildren(.../** @type {(Node | string)[]} */ (list.map(child => (child instanceof Node ? child : String(child)))));
+  const nodes = new Set(list.map(child => (child instanceof Node ? child : new Text(String(child)))));
+  for (const child of [...node.childNodes]) if (!nodes.has(child)) child.remove();
+  let next = node.firstChild;
+  for (const child of nodes) {
+    if (child === next) next = next.nextSibling;
+    else node.insertBefore(child, next);
+  }
 }
 
 /**
- * Runs a change that may replace the focused control below root. The focus stays on that control,
- * or goes to the one with its name, or else to the one in its place.
- * @param {Element} root
+ * Notes the focused control below root, and returns a function that focuses it again. If it is gone,
+ * the focus goes to the control with its name, or to the one in its place, or else to root. It never
+ * goes to a control with another data-owner, such as the row of another conversation.
+ * @param {HTMLElement} root
+ */
+export function noteFocus(root) {
+  const focused = /** @type {HTMLElement} */ (document.activeElement);
+  const ownerOf = (/** @type {Element} */ control) => control.closest('[data-owner]')?.getAttribute('data-owner');
+  const nameOf = (/** @type {HTMLElement | undefined} */ control) => control?.ariaLabel ?? control?.textContent;
+  const owner = ownerOf(focused);
+  const controls = () => /** @type {HTMLElement[]} */ ([...root.querySelectorAll('a, button, summary, [tabindex]')])
+    .filter(control => ownerOf(control) === owner && control.checkVisibility());
+  const place = root.contains(focused) ? controls().indexOf(focused) : -1;
+  return () => {
+    if (place < 0) return;
+    const now = controls();
+    const namesake = [now[place], ...now].find(control => nameOf(control) === nameOf(focused));
+    const next = now.includes(focused) ? focused : namesake ?? now[place] ?? now.at(-1) ?? root;
+    if (next === root && root.tabIndex < 0) root.tabIndex = -1; // the default reads as -1 too, but takes no focus
+    next.focus({ preventScroll: true });
+  };
+}
+
+/**
+ * Runs a change that may replace or hide the focused control below root.
+ * @param {HTMLElement} root
  * @param {() => void} change
  */
 export function keepFocus(root, change) {
-  const controls = () => /** @type {HTMLElement[]} */ ([...root.querySelectorAll('a, button, summary, [tabindex]')]);
-  const focused = /** @type {HTMLElement} */ (document.activeElement);
-  const place = root.contains(focused) ? controls().indexOf(focused) : -1;
+  const refocus = noteFocus(root);
   change();
-  if (place < 0) return;
-  if (focused.isConnected) {
-    focused.focus({ preventScroll: true });
-    return;
-  }
-  const now = controls();
-  const nameOf = (/** @type {HTMLElement | undefined} */ control) => control?.ariaLabel ?? control?.textContent;
-  const namesake = [now[place], ...now].find(control => nameOf(control) === nameOf(focused));
-  const next = namesake ?? now[place] ?? now.at(-1);
-  next?.focus({ preventScroll: true });
+  refocus();
 }
 
 /**

@@ -189,8 +189,13 @@ export class List extends HTMLElement {
     this.items.children[before]?.querySelector('a').focus();
   }
 
-  /** Brings the rows up to date in their places. New ones wait for a click, since they would move the row that somebody aims at. */
   async refresh() {
+    await this.refreshRows();
+    await Promise.all([this.hits.refresh(), this.deletedHits.refresh()]);
+  }
+
+  /** Brings the rows up to date in their places. New ones wait for a click, since they would move the row that somebody aims at. */
+  async refreshRows() {
     const { query, turn } = this;
     if (!query) {
       await readAccess(); // to learn whether the server is there
@@ -216,8 +221,7 @@ export class List extends HTMLElement {
     const rows = new Map([...groupSides(this.contexts)].map(([context, sides]) => [context.id, this.row(context, sides)]));
     this.rows = rows;
     const nodes = [...rows.values()].map(row => row.node);
-    const same = nodes.length === this.items.children.length && nodes.every((node, i) => node === this.items.children[i]);
-    if (!same) keepFocus(this.items, () => put(this.items, nodes));
+    keepFocus(this.items, () => put(this.items, nodes));
     for (const time of this.items.querySelectorAll('time')) time.textContent = ago(time.dateTime);
     this.more.hidden = !this.cursor;
     const total = nodes.length ? `${some(nodes.length, 'conversation')}${this.cursor ? ', the most recently updated' : ''}` : '';
@@ -252,7 +256,7 @@ export class List extends HTMLElement {
     const title = titleOf(context);
     const metadata = Object.entries(context.metadata).filter(([name, value]) => name !== 'title' && ['string', 'number', 'boolean'].includes(typeof value));
     const full = Math.min(1, context.used_tokens / context.token_budget);
-    return el('li', { class: context.status },
+    return el('li', { class: context.status, 'data-owner': context.id },
       el('div', { class: 'what' }, el('a', { class: 'name', href: '#/c/' + encodeURIComponent(context.id) }, foreign(title)),
         title !== context.id && el('code', {}, foreign(context.id)),
         context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),

@@ -78,6 +78,8 @@ export class Transcript extends Chat {
     this.panel = el('section', { class: 'panel why-panel', hidden: true, 'aria-label': 'What the model saw', 'aria-live': 'polite' });
     /** @type {HTMLElement[]} The messages of the current summary. */
     this.summaryNodes = [];
+    /** Their source, as JSON. */
+    this.summaryShown = '';
   }
 
   async open() {
@@ -311,7 +313,6 @@ export class Transcript extends Chat {
 
   /** Shows what read has found. */
   async show() {
-    // An element loses the focus when it is put back into the page.
     this.keepEnd(() => keepFocus(this.scroller, () => keepFocus(this.panel, () => this.draw())));
     await renderMarkdown(this.messages, change => this.keepEnd(change));
   }
@@ -327,9 +328,11 @@ export class Transcript extends Chat {
       .filter(name => name in context).flatMap(name => [el('dt', {}, name), el('dd', {}, el('code', {}, foreign(json(context[name]).replace(/\s*\n\s*/g, ' '))))]));
 
     const covered = window?.extras[0]?.after ?? 0;
-    let summary = (this.summary ?? []).map(message => bubble(message, undefined));
-    if (page.messages.length && this.placeOf(page.messages[0].seq) > covered + 1 && page.prev_seq) summary = [];
-    this.summaryNodes = [...summary];
+    const source = JSON.stringify(this.summary);
+    if (source !== this.summaryShown) this.summaryNodes = (this.summary ?? []).map(message => bubble(message, undefined));
+    this.summaryShown = source;
+    const isAfterSummary = page.messages.length && this.placeOf(page.messages[0].seq) > covered + 1 && page.prev_seq;
+    const summary = isAfterSummary ? [] : [...this.summaryNodes];
     /** @type {HTMLElement[]} */
     const list = [];
     const before = this.nodes;
@@ -374,6 +377,12 @@ export class Transcript extends Chat {
     this.scroller.scrollTop += anchor.getBoundingClientRect().top - top;
   }
 
+  /** @param {AbortSignal} signal */
+  async readChanges(signal) {
+    await super.readChanges(signal);
+    await this.hits.refresh();
+  }
+
   /** Reads the shown messages again and, if they include the newest, what has come since. */
   refresh() {
     return this.inTurn(async () => {
@@ -388,19 +397,19 @@ export class Transcript extends Chat {
 
   /** @param {any} event An event of docs/api.md#events. */
   event(event) {
-    if (event.erased) put(this.hits); // they may quote the purged message
     this.keepEnd(() => {
       if (event.type === 'closed') {
         this.drafts.clear(); // those that are open come again
       } else if (event.type === 'draft' && !event.ended) {
-        const node = this.drafts.get(event.key) ?? el('div', { class: 'verbatim', dir: 'auto' });
-        if (!event.offset) put(node);
-        node.append(event.text ?? (event.chunks ?? []).map((/** @type {any} */ chunk) => chunk.delta ?? '').join(''));
+        const node = this.drafts.get(event.key)
+          ?? el('article', { class: 'message' }, el('header', { class: 'meta' }, el('b', {}, 'Being written')), el('div', { class: 'verbatim', dir: 'auto' }));
+        if (!event.offset) put(node.lastChild);
+        node.lastChild.append(event.text ?? (event.chunks ?? []).map((/** @type {any} */ chunk) => chunk.delta ?? '').join(''));
         this.drafts.set(event.key, node);
       } else {
         this.drafts.delete(event.draft ?? event.key);
       }
-      put(this.writing, [...this.drafts.values()].map(node => el('article', { class: 'message' }, el('header', { class: 'meta' }, el('b', {}, 'Being written')), node)));
+      put(this.writing, [...this.drafts.values()]);
     });
   }
 }
