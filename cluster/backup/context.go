@@ -98,14 +98,18 @@ func (c *contextLoad) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.learnPurges(&source)
+	if err := c.learnPurges(ctx, c.ID, &source); err != nil {
+		return err
+	}
 	if c.Replace {
 		// An interrupted replacement has purged the context, and left what it knew in the staged copy.
 		staged, err := c.lookup(ctx, stagingID(c.As))
+		if err == nil {
+			err = c.learnPurges(ctx, stagingID(c.As), &staged)
+		}
 		if err != nil {
 			return err
 		}
-		c.learnPurges(&staged)
 	}
 	absent := c.entry.totals().ArchiveOnly
 	c.inStore = c.As != c.ID && source.Exists && source.CreatedMs == c.entry.CreatedMs && c.Archived != nil
@@ -115,7 +119,7 @@ func (c *contextLoad) restore(ctx context.Context) error {
 		// The unfinished load of another backup has the same creation time.
 		isLoading := state.IsLoading(target.Deleted, target.Metadata)
 		c.present = target.CreatedMs == c.entry.CreatedMs && target.Last >= c.entry.Last && !isLoading
-		if c.present && target.Born != c.born {
+		if c.present && target.Born != c.born && target.Last == c.entry.Last {
 			// An earlier run may have stopped just after its load.
 			if err := c.repeatPurges(ctx); err != nil {
 				c.present = false

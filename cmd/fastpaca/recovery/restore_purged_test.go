@@ -70,6 +70,35 @@ func TestRestoreKeepsPurgedTextAway(t *testing.T) {
 	}
 }
 
+func TestRestorePurgesNoOtherMessageWithTheSameSeq(t *testing.T) {
+	t.Setenv("FASTPACA_API_KEY", testnode.AdminKey)
+	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
+		g, older, newer := testnode.New(t, network, 1, nil).Rig, t.TempDir(), t.TempDir()
+		t.Setenv("FASTPACA_ADDR", g.URL)
+		for _, id := range []string{"repeated", "diverged"} {
+			say(g, id, "first")
+		}
+		fastpaca(t, 0, "backup", older)
+		say(g, "diverged", "valuable")
+		fastpaca(t, 0, "backup", newer)
+		time.Sleep(time.Second)
+
+		say(g, "repeated", "secret")
+		g.OK("POST", "/v1/contexts/repeated/messages/purge?seq=2", nil)
+		g.OK("POST", "/v1/contexts/repeated/purge", nil)
+		fastpaca(t, 0, "restore", older, "--context", "repeated")
+		say(g, "repeated", "new")
+		fastpaca(t, 1, "restore", older, "--context", "repeated")
+		require.Equal(t, []string{"first", "new"}, g.History("repeated"))
+
+		fastpaca(t, 0, "restore", older, "--context", "diverged", "--replace")
+		say(g, "diverged", "secret")
+		g.OK("POST", "/v1/contexts/diverged/messages/purge?seq=2", nil)
+		fastpaca(t, 0, "restore", newer, "--context", "diverged", "--as", "copy")
+		require.Equal(t, []string{"first", "valuable"}, g.History("copy"))
+	})
+}
+
 func TestRestoreIgnoresThePurgesOfALaterContext(t *testing.T) {
 	t.Setenv("FASTPACA_API_KEY", testnode.AdminKey)
 	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
