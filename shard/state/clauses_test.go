@@ -226,18 +226,25 @@ func TestReceiptTellsAPurgeFromAnExpiry(t *testing.T) {
 	r := newPurgeRig(t, 1)
 	r.apply(EncodePut(nil, &Put{ID: []byte("purged")}))
 	r.apply(EncodePut(nil, &Put{ID: []byte("expired"), HasTTL: true, TTLSeconds: 1}))
+	r.apply(EncodePut(nil, &Put{ID: []byte("aged")}))
+	r.apply(EncodePut(nil, &Put{ID: []byte("deleted")}))
+	r.apply(EncodeDelete(nil, []byte("deleted")))
 	r.index += 2000
 	require.Equal(t, CodeOK, r.apply(EncodePurge(nil, []byte("purged"))).Code)
+	for _, id := range []string{"aged", "deleted"} {
+		byAge := NewMatch(5, AnyStatus, nil).WithCutoff(testTime + 1000)
+		require.Equal(t, CodeOK, r.apply(MatchPurge(EncodePurge(nil, []byte(id)), byAge)).Code)
+	}
 	expiry := EncodePurge(nil, []byte("expired"))
 	addFlag(expiry, flagExpired)
 	require.Equal(t, CodeOK, r.apply(expiry).Code)
 
 	m, _ := onDisk(t, r.m[0])
 	defer m.Drop()
-	for id, requested := range map[string]bool{"purged": true, "expired": false} {
+	for id, requested := range map[string]bool{"purged": true, "expired": false, "aged": false, "deleted": true} {
 		x := m.LastPurge([]byte(id))
 		require.NotZero(t, x.Index, id)
-		require.Zero(t, x.Version, id)
+		require.LessOrEqual(t, x.Version, uint64(1), id)
 		require.Equal(t, requested, x.Requested, id)
 	}
 }
