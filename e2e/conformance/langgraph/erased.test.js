@@ -204,6 +204,41 @@ for (const [name, options] of Object.entries({ plain: {}, 'with an owner': { own
   });
 }
 
+test('saveChat does not store a purged chat again in several requests', async () => {
+  const id = crypto.randomUUID();
+  const photo = () => ({ ...say('user', ''), parts: [{ type: 'file', mediaType: 'image/png', url: `data:image/png;base64,${'A'.repeat(2_000_000)}` }] });
+  const messages = [photo(), say('assistant', 'One.'), photo(), say('assistant', 'Two.')];
+  await saveChat({ id, messages }, { client, context: { metadata: { title: 'Photos' } } });
+  const context = client.conversation(id);
+  assert.equal((await context.info()).metadata.title, 'Photos');
+  await context.purge();
+  await assert.rejects(saveChat({ id, messages }, { client }), PURGED);
+  await assertMissing(context);
+});
+
+test('an Agents run does not store a purged chat again', async () => {
+  const question = { role: 'user', content: 'Q' };
+  const reply = { role: 'assistant', status: 'completed', content: [{ type: 'output_text', text: 'SECRET' }] };
+  for (const [early, late] of [[[question], [reply]], [[], [question, reply]]]) {
+    const session = new FastpacaSession({ client });
+    const context = client.conversation(await session.getSessionId());
+    await session.addItems([question, reply]);
+    await session.getItems();
+    await session.addItems(early);
+    await context.purge();
+    await assert.rejects(session.addItems(late), PURGED);
+    await assertMissing(context);
+
+    // The next run begins a new chat, and so does a greeting after another purge.
+    assert.deepEqual(await session.getItems(), []);
+    await session.addItems([question, reply]);
+    await session.getItems();
+    await context.purge();
+    await session.addItems([reply]);
+    assert.equal((await session.getItems(5)).length, 1);
+  }
+});
+
 test('an Agents run does not store the compaction of a purged chat', async () => {
   const sessionId = crypto.randomUUID();
   const context = client.conversation(sessionId);

@@ -228,7 +228,8 @@ test('the Agents SDK and the message history go on after a deletion during a rep
       const agent = clerkOf(claude);
       const model = agentsModel(claude);
       agent.model = { getResponse: async request => (await during(), model.getResponse(request)) };
-      await runner.run(agent, 'Q', { session: new FastpacaSession({ client, sessionId }) });
+      const run = runner.run(agent, 'Q', { session: new FastpacaSession({ client, sessionId }) });
+      await (during === purge ? assert.rejects(run, { code: 'context_purged' }) : run);
     },
     async during => {
       const question = new HumanMessage('Q');

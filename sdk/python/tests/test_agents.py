@@ -15,7 +15,7 @@ from formats import CHATS, FACTS, call, result
 from openai.types.responses import ResponseFunctionToolCall
 from stage import URLS
 
-from fastpaca import AsyncClient
+from fastpaca import AsyncClient, FastpacaError
 from fastpaca._agents_calls import ITEM_STEPS
 from fastpaca.agents import FastpacaSession
 
@@ -219,6 +219,28 @@ class Agents(unittest.IsolatedAsyncioTestCase):
         config = RunConfig(call_model_input_filter=session.input_filter)
         await Runner.run(Agent(name="Clerk", model=model), "Hi", session=session, run_config=config)
         self.assertEqual(len(model.inputs[-1]), 11)
+
+    async def test_a_run_does_not_store_a_purged_chat_again(self):
+        question = {"role": "user", "content": "Q"}
+        reply = {"role": "assistant", "content": "A"}
+        call = {"type": "function_call", "call_id": "c", "name": "f", "arguments": "{}"}
+        result = {"type": "function_call_output", "call_id": "c", "output": "secret"}
+        for early, late in (([question], [call, result]), ([], [question, reply])):
+            session = FastpacaSession(uuid.uuid4(), self.client)
+            await session.add_items([question, reply])
+            await session.get_items()
+            await session.add_items(early)
+            await session.context.purge()
+            with self.assertRaisesRegex(FastpacaError, "context_purged"):
+                await session.add_items(late)
+
+            # The next run begins a new chat, and so does a greeting after another purge.
+            self.assertEqual(await session.get_items(), [])
+            await session.add_items([question, reply])
+            await session.get_items()
+            await session.context.purge()
+            await session.add_items([reply])
+            self.assertEqual(await session.get_items(), [reply])
 
     async def test_many_small_items(self):
         """600 items of 19,000 tokens fit a budget of 50,000, however the chat was created."""
