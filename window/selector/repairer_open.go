@@ -83,13 +83,45 @@ func (s *repairer) moveStandIns() {
 		if step.standIns.lo == step.standIns.hi {
 			continue
 		}
-		last := s.lastServed(s.openMessages[step.from:step.to])
-		for i := step.standIns.lo; i < step.standIns.hi; i++ {
-			if !s.standIns[i].InCall {
-				s.standIns[i].after = last
+		messages := s.openMessages[step.from:step.to]
+		standIns := s.standIns[step.standIns.lo:step.standIns.hi]
+		last := s.lastServed(messages)
+		abandoned := s.endOfAbandonedCalls(messages, standIns)
+		for i := range standIns {
+			switch v := &standIns[i]; {
+			case v.InCall:
+			case v.of <= abandoned:
+				v.after = abandoned
+			default:
+				v.after = last
 			}
 		}
 	}
+}
+
+// endOfAbandonedCalls returns the last call of a step's first reply, if all its calls have stand-ins and the
+// text of another reply follows, as after the purge of a result in a tool loop. Otherwise it returns -1.
+func (s *repairer) endOfAbandonedCalls(messages []int, standIns []standIn) int {
+	end := -1
+	for _, pos := range messages {
+		if s.s.Flags(pos)&ring.FlagToolResult != 0 {
+			return -1
+		}
+		if end >= 0 && s.tells(pos) {
+			return end
+		}
+		for _, p := range s.partsOf(s.s.JSON(pos)) {
+			if kindOf(&p) != ring.PartCall {
+				continue
+			}
+			if len(standIns) == 0 || standIns[0].of != pos {
+				return -1 // a real result follows the other reply
+			}
+			end = pos
+			standIns = standIns[1:]
+		}
+	}
+	return -1
 }
 
 // lastServed returns the last call or result that stays of a step, with its late results.
