@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -115,6 +116,9 @@ func (s historyState) purgeMessages(out *told) (bool, historyState) {
 	}
 	s.version++
 	s.edited = s.version
+	if slices.ContainsFunc(out.write.answers, func(a *answer) bool { return a.withdraws }) {
+		s.covered = 0
+	}
 	return (out.end == 0 || out.code == state.CodeOK) && version == s.version, s
 }
 

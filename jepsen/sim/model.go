@@ -38,14 +38,15 @@ type modelContext struct {
 
 // answer is what the model says about a command.
 type answer struct {
-	code     state.Code
-	version  uint64
-	firstSeq uint64
-	count    int
-	current  uint64 // CodeConflict: the version that it was
-	detail   detail
-	body     *op   // the op that owns the key
-	life     *life // that the command met
+	code      state.Code
+	version   uint64
+	firstSeq  uint64
+	count     int
+	current   uint64 // CodeConflict: the version that it was
+	detail    detail
+	body      *op   // the op that owns the key
+	life      *life // that the command met
+	withdraws bool  // a purge has withdrawn the summary
 }
 
 func newModelContext(id []byte, index, window int) *modelContext {

@@ -81,6 +81,11 @@ func (c *modelContext) commitPurge(o *op, index uint64, ms int64) *answer {
 		c.claim = modelClaim{} // its worker has read them
 	}
 	w := c.windowAt[c.version()]
+	if w.follows && gone[0] <= c.covered {
+		w.summary, w.follows = nil, false
+		c.covered, c.claim = 0, modelClaim{}
+		a.withdraws = true
+	}
 	w.live = slices.DeleteFunc(slices.Clone(w.live), func(m liveMsg) bool { return slices.Contains(gone, m.seq) })
 	c.lastAt, c.indexAt, c.windowAt = append(c.lastAt, c.last()), append(c.indexAt, index), append(c.windowAt, w)
 	c.erasures = append(c.erasures, erasure{index: index, writer: o.purged})

@@ -15,6 +15,7 @@ import (
 // before any of them.
 type modelWindow struct {
 	summary []byte    // nil: none
+	follows bool      // the purge of a covered message withdraws the summary
 	from    uint64    // seq of the first message behind the summary
 	live    []liveMsg // of a context that is edited, all of its window
 }
@@ -80,7 +81,8 @@ func (c *modelContext) replace(w modelWindow, o *op, rules uint32) modelWindow {
 	if o.kind == opSummary && rules >= state.RulesContract {
 		from = min(from, c.last()) // the newest question stays beside a summary
 	}
-	return modelWindow{summary: b.Bytes(), from: max(w.from, from)}
+	follows := o.kind == opSummary && rules >= state.RulesDefaults
+	return modelWindow{summary: b.Bytes(), follows: follows, from: max(w.from, from)}
 }
 
 // window builds a window of v. Messages that have left memory come from the model.
