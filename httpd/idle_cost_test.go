@@ -315,8 +315,8 @@ func TestRequestsOnIdleChatsReadWhatTheyNeed(t *testing.T) {
 
 // compareHistories sends each request to a short and a long idle chat, and checks what they read and allocate.
 func compareHistories(t *testing.T, requests []idleRequest) {
-	// A pinned first message is stored with the header, like a summary, so it must be no photo here.
-	const photos, settings = 3, `{"token_budget":2500,"policy":{"strategy":"budget","config":{"keep_first":0}}}`
+	// The policy budget would store the first photo with the header, and look at all photos in its reach for a rewrite.
+	const photos, settings = 3, `{"token_budget":2500,"policy":"last_n"}`
 	g := newPhotoRig(t, shard.Options{})
 	ids := make([][2]string, len(requests))
 	for i := range ids {

@@ -49,7 +49,7 @@ const (
 	readLive   = readChat + "/messages?view=live"
 	readItems  = "/v1/conversations/chat/items"
 	byTool     = "tool"
-	onlyNewest = "budget_tokens=2500"
+	onlyNewest = "budget_tokens=2500" // beside the pinned first one
 )
 
 var readers = []reader{
@@ -87,11 +87,11 @@ var readers = []reader{
 
 // windowReaders follow the others, since they keep what they read in memory. Then come the writes.
 var windowReaders = []reader{
-	{method: "GET", target: readChat + "/context?" + onlyNewest, want: "YZ"},
-	{method: "POST", target: readChat + "/context/preview?" + onlyNewest, body: `{"messages":[` + sayHi + `]}`, want: "YZ"},
-	{method: "POST", target: readChat + "/messages?window=true&" + onlyNewest, body: `{"message":` + sayHi + `}`, want: "YZ"},
+	{method: "GET", target: readChat + "/context?" + onlyNewest, want: "AZ"},
+	{method: "POST", target: readChat + "/context/preview?" + onlyNewest, body: `{"messages":[` + sayHi + `]}`, want: "AZ"},
+	{method: "POST", target: readChat + "/messages?window=true&" + onlyNewest, body: `{"message":` + sayHi + `}`, want: "AZ"},
 	{method: "POST", target: readChat + "/steps?window=true&" + onlyNewest, body: apiclient.StepBody("after_seq", 29, "run", "Done."),
-		want: "YZ"},
+		want: "AZ"},
 	{method: "PUT", target: readChat + "/messages/A", body: `{"message":` + sayHi + `}`},
 	{method: "POST", target: readChat + "/messages/upsert", body: `{"message":` + apiclient.Message("B", "user", "Hi.") + `}`},
 	{method: "GET", target: readChat + "/context", want: "C" + runLabels + "QYZ"},
