@@ -133,8 +133,12 @@ func TestGatewayRetries(t *testing.T) {
 			g.OK("POST", path, doc{"model": "m", listField(path): []doc{{"role": "user", "content": "TASK"}, call, output}}, "X-Fastpaca-Context", id)
 			require.Regexp(g.T, "TASK.*HEAD"+filler(100), g.body())
 		})
-		for _, mode := range []string{"append", "record"} {
-			g.sample("expired-"+mode, func(g *rig, path, id string) {
+		for name, c := range map[string]struct {
+			mode   string
+			status int
+		}{"append": {"append", 400}, "record": {"record", 400}, "deleted": {"append", 404}, "forbidden": {"append", 403}} {
+			mode := c.mode
+			g.sample("expired-"+name, func(g *rig, path, id string) {
 				var history []doc
 				show := func(url string) testnode.Result {
 					if mode == "append" {
@@ -147,18 +151,34 @@ func TestGatewayRetries(t *testing.T) {
 					return res
 				}
 				show("https://files.invalid/old")
-				g.reject(400, "cannot download", containing("/old"))
+				g.reject(c.status, "cannot download", containing("/old"))
 				res := show("https://files.invalid/new")
 				require.Equal(g.T, "200 1", fmt.Sprint(res.Status, " ", res.Header.Get("X-Fastpaca-Files-Left-Out")))
 				require.Regexp(g.T, "no longer available.*answer.*/new", g.body())
 				require.Regexp(g.T, `/old.*"files_left_out":1`, g.OK("GET", "/v1/contexts/"+id+"/messages", nil).Text)
-				require.Equal(g.T, 400, show("https://files.invalid/old").Status, "a question does not lose its own file")
+				require.Equal(g.T, c.status, show("https://files.invalid/old").Status, "a question does not lose its own file")
 
 				g.Intercept(nil)
 				g.ask(path, id, "append", nil, filler(5000))
 				require.Contains(g.T, g.body(), "/old", "the limit is as it was")
 			})
 		}
+
+		thought := []doc{{"role": "user", "content": "Before."}, {"type": "reasoning", "id": "rs_lost", "summary": []doc{}},
+			{"type": "message", "id": "msg_1", "role": "assistant", "content": []doc{{"type": "output_text", "text": "Fine."}}}}
+		g.OK("POST", "/v1/contexts/lost-item/messages?create=true", doc{"messages": thought})
+		rejections := 0
+		g.Intercept(func(w http.ResponseWriter, _ *http.Request, body []byte) bool {
+			if !strings.Contains(string(body), "rs_lost") {
+				return false
+			}
+			rejections++
+			http.Error(w, `{"error":{"message":"Item not found.","param":"input"}}`, http.StatusNotFound)
+			return true
+		})
+		g.ask(responses, "lost-item", "append", nil, "Go on.")
+		require.Equal(t, 1, rejections)
+		require.Regexp(t, "Before.*Fine.*Go on", g.body())
 
 		image := []doc{{"role": "user", "content": []doc{imagePart(chat, "https://files.invalid/kept")}}}
 		g.reject(422, "unknown field stream_options", containing("stream_options"))
