@@ -34,6 +34,7 @@ func TestFlags(t *testing.T) {
 		require.Equal(t, `the file does not say when 1 conversations were last used; their updated_at is the time of the import
 columns: owner="user_id" conversation="chat_id" role="sender" content="text"
 no model gets these fields, which are kept as metadata: "app_version"
+to list or erase conversations by one of them, such as an organization, name all owners in --column owner=NAME,NAME
 read the file as CSV; its first conversation has the id "a"
 its metadata: {"user_id":"u7"}
 a model gets it like this, as far as it fits the budget:
@@ -60,6 +61,12 @@ would import 1 contexts with 2 messages; 0 of them are there already; nothing wa
 				require.Contains(t, got, want)
 			}
 		}
+	})
+
+	t.Run("columns as people name them", func(t *testing.T) {
+		table := save("named.csv", "Conversation,org,user,TITLE,Role,Content\nn,acme,u9,Saddles,user,Hello\n")
+		require.Contains(t, run(0, Import, "--dry-run", table), `its metadata: {"user":"u9","title":"Saddles"}`)
+		require.Contains(t, run(0, Import, "--dry-run", table, "--column", "owner=org,user"), `{"org":"acme","user":"u9","title":"Saddles"}`)
 	})
 
 	t.Run("another owner", func(t *testing.T) {

@@ -96,6 +96,7 @@ func printColumns(w io.Writer, columns []chatfile.Column, dryRun bool) {
 	}
 	if ignored != nil {
 		fmt.Fprintf(w, "no model gets these fields, which are kept as metadata: %s\n", strings.Join(ignored, " "))
+		fmt.Fprintln(w, "to list or erase conversations by one of them, such as an organization, name all owners in --column owner=NAME,NAME")
 	}
 }
 

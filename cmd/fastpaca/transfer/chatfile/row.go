@@ -174,7 +174,7 @@ func (r *reader) readOwners(p *parsedRow, o object) error {
 	role, content := r.find(o, meansRole), r.find(o, meansContent)
 	for i, f := range slices.Concat(o, o.get("metadata").embedded().object()) {
 		if r.folded(f.name) == "title" && i < len(o) && !f.value.isEmpty() {
-			p.title = field{f.name, slices.Clone(f.value)}
+			p.title = field{"title", slices.Clone(f.value)}
 		}
 		// With --column role=user, for example, "user" is not the owner.
 		if i == role || i == content || !r.means(f.name, meansOwner) {
