@@ -119,13 +119,13 @@ func filtersOwn(w *work, asked []state.Pair) error {
 	if g == nil {
 		return nil
 	}
+	if len(g.Contexts) > 0 {
+		return errForbidden.New("the token is limited to specific context ids and cannot list contexts")
+	}
 	for _, p := range g.Pairs {
 		if !slices.ContainsFunc(asked, func(q state.Pair) bool { return string(q.Name) == p.Name && string(q.Value) == p.Value }) {
 			return errForbidden.New("the token can list only contexts that match its metadata; add the parameter metadata[" + p.Name + "]=" + p.Value)
 		}
-	}
-	if len(g.Pairs) == 0 {
-		return errForbidden.New("the token is limited to specific context ids and cannot list contexts")
 	}
 	return nil
 }
@@ -152,6 +152,10 @@ func (s *Server) inReach(w *work) (bool, error) {
 	switch g := w.who.Grant; {
 	case !w.who.Covers(w.ID):
 		return false, nil
+	case len(g.Contexts) > 0 && !slices.Contains(g.Contexts, string(w.ID)):
+		return false, nil
+	case g.IsShare():
+		return s.isShareOpen(g)
 	case len(g.Pairs) > 0 && w.untrusted():
 		found, err := s.hasPairs(w.ID, g.Pairs, state.ActiveOnly)
 		if err != nil || !feature.IsForkID(string(w.ID)) {
@@ -161,8 +165,6 @@ func (s *Server) inReach(w *work) (bool, error) {
 		return found && !isSide && err == nil, err
 	case len(g.Pairs) > 0:
 		return s.hasPairs(w.ID, g.Pairs, state.AnyStatus)
-	case !slices.Contains(g.Contexts, string(w.ID)):
-		return false, nil
 	case !w.untrusted():
 		return true, nil
 	}

@@ -2,15 +2,22 @@ package httpd
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"slices"
 
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store"
 )
 
 var errOtherToken = errForbidden.New("with the header " + feature.OwnerHeader + `, a token can be revoked only by its ` +
 	`"token", and only if its metadata has that owner; nothing was revoked`)
+
+var errWideShare = errForbidden.New("with the header " + feature.OwnerHeader + `, a token for "contexts" shares one chat for reading; ` +
+	`request one token for each id, with only the scope view`)
 
 // isWithin reports whether every context that a token reaches belongs to the owner.
 func isWithin(g *access.Grant, owner *feature.Owner) bool {
@@ -18,13 +25,9 @@ func isWithin(g *access.Grant, owner *feature.Owner) bool {
 }
 
 // ownedTokenMetadata returns the metadata of a token that is requested for an owner, who may be nil.
-func ownedTokenMetadata(owner *feature.Owner, contexts []string, metadata map[string]any) (owned map[string]any, _ error) {
+func ownedTokenMetadata(owner *feature.Owner, metadata map[string]any) (owned map[string]any, _ error) {
 	if owner == nil {
 		return metadata, nil
-	}
-	if len(contexts) > 0 {
-		return nil, errForbidden.New(`a token for "contexts" also reaches any later owner of these ids, so it cannot be limited to one owner; ` +
-			`leave out "contexts" for a token to all chats of the owner, or leave out the header ` + feature.OwnerHeader)
 	}
 	asked := []byte("{}")
 	if len(metadata) > 0 {
@@ -37,4 +40,26 @@ func ownedTokenMetadata(owner *feature.Owner, contexts []string, metadata map[st
 	d.UseNumber()
 	err := d.Decode(&owned)
 	return owned, err
+}
+
+// sharedIncarnation returns the incarnation of the context that an owner wants to share. It returns ""
+// for any other token.
+func (s *Server) sharedIncarnation(owner *feature.Owner, contexts, scopes []string) (string, error) {
+	if owner == nil || len(contexts) == 0 {
+		return "", nil
+	}
+	allowsMore := func(scope string) bool { return !slices.Contains(access.View.Names(), scope) }
+	if len(contexts) > 1 || slices.ContainsFunc(scopes, allowsMore) {
+		return "", errWideShare
+	}
+	info, err := s.self.Chat(contexts[0]).Find(context.Background(), core.WithIncarnation)
+	switch {
+	case err != nil:
+		return "", err
+	case info == nil || !owner.Owns(info.Metadata):
+		return "", feature.ErrNotOwner
+	case info.Incarnation == "":
+		return "", store.NeedsUpgrade("a token for one chat of an owner")
+	}
+	return info.Incarnation, nil
 }

@@ -28,11 +28,17 @@ const (
 func reachPairs(w *work) []state.Pair {
 	pairs := w.scope().Pairs()
 	if g := w.who.Grant; g != nil {
-		for _, p := range g.Pairs {
-			pairs = append(pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
-		}
+		pairs = append(pairs, statePairs(g.Pairs)...)
 	}
 	return pairs
+}
+
+// statePairs returns the metadata of a token as a filter.
+func statePairs(pairs []access.Pair) (filter []state.Pair) {
+	for _, p := range pairs {
+		filter = append(filter, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
+	}
+	return filter
 }
 
 // guard returns the filter for the events of a stream, or nil if it needs none.
@@ -46,12 +52,17 @@ func (s *Server) guard(w *work) *stream.Guard {
 	if filters {
 		detail = core.WithEdits
 	}
-	g := &stream.Guard{Pairs: pairs, Remote: func() (stream.Snapshot, bool) {
+	incarnation := ""
+	if grant := w.who.Grant; grant != nil && grant.IsShare() {
+		incarnation = grant.Incarnation
+		detail |= core.WithIncarnation
+	}
+	g := &stream.Guard{Pairs: pairs, Incarnation: incarnation, Remote: func() (stream.Snapshot, bool) {
 		now, err := s.describe(id, detail)
 		if err != nil {
 			return stream.Snapshot{}, false
 		}
-		return stream.Snapshot{Version: now.Version, Metadata: now.Metadata, Edits: now.Edits}, true
+		return stream.Snapshot{Version: now.Version, Metadata: now.Metadata, Edits: now.Edits, Incarnation: now.Incarnation}, true
 	}}
 	if filters {
 		g.Shows = untrusted.Visible

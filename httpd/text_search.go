@@ -80,6 +80,9 @@ func (s *Server) serveTextSearch(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
+	if err := s.recheckShare(w); err != nil {
+		return err
+	}
 	if named && len(found.Results) == 0 {
 		return store.Outcome(state.CodeNotFound)
 	}
@@ -234,11 +237,9 @@ func confineScan(w *work, spec *search.Spec) error {
 	}
 	// The holder of a token for the gateway is trusted with all that the model reads.
 	spec.LiveOnly = g.Scopes&access.Read == 0 && w.who.OnBehalfOf == nil
-	for _, p := range g.Pairs {
-		spec.Pairs = append(spec.Pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
-	}
+	spec.Pairs = append(spec.Pairs, statePairs(g.Pairs)...)
 	switch {
-	case len(g.Pairs) > 0:
+	case len(g.Contexts) == 0:
 	case len(spec.Contexts) == 0:
 		spec.Contexts = slices.Compact(slices.Sorted(slices.Values(g.Contexts)))
 	case !slices.Contains(g.Contexts, spec.Contexts[0]):

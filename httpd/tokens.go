@@ -60,7 +60,11 @@ func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) error {
 			return outsidePrefix(w)
 		}
 	}
-	metadata, err := ownedTokenMetadata(w.scope(), wish.Contexts, wish.Metadata)
+	metadata, err := ownedTokenMetadata(w.scope(), wish.Metadata)
+	if err != nil {
+		return err
+	}
+	incarnation, err := s.sharedIncarnation(w.scope(), wish.Contexts, wish.Scopes)
 	if err != nil {
 		return err
 	}
@@ -68,7 +72,7 @@ func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) error {
 	rand.Read(unique[:])
 	text, id, ends, err := s.cfg.Tokens.Sign(&access.Wish{
 		Contexts: wish.Contexts, Metadata: metadata, Scopes: wish.Scopes, Life: time.Duration(life) * time.Second,
-		Prefix: w.who.Prefix, Subject: wish.Subject,
+		Prefix: w.who.Prefix, Subject: wish.Subject, Incarnation: incarnation,
 	}, unique)
 	if err != nil {
 		return errInvalidToken.New(err.Error())

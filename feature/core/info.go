@@ -63,19 +63,19 @@ func parseInfo(body []byte, err error) (*Info, error) {
 	return info, nil
 }
 
-// Detail selects an optional part of an Info.
+// Detail is a set of optional parts of an Info.
 type Detail uint8
 
 // The details.
 const (
-	Plain Detail = iota
-	WithEdits
-	WithIncarnation
+	Plain           Detail = 0
+	WithEdits       Detail = 1
+	WithIncarnation Detail = 2
 )
 
 // Describe reads the context from its leader.
 func (c Chat) Describe(ctx context.Context, d Detail) (*Info, error) {
-	return parseInfo(c.store.get(ctx, c.at("").flag("edits", d == WithEdits).flag("incarnation", d == WithIncarnation)))
+	return parseInfo(c.store.get(ctx, c.at("").flag("edits", d&WithEdits != 0).flag("incarnation", d&WithIncarnation != 0)))
 }
 
 // Find is Describe, but returns nil and no error if the context does not exist.

@@ -144,7 +144,7 @@ func TestTokens(t *testing.T) {
 		anns.want(404, "bob", "GET /v1/contexts/bob1", "")
 		anns.want(201, "ann", "POST /v1/contexts/ann3/messages?create=true", oneMessage)
 		g.want(403, "ann", "POST /v1/tokens", `{"metadata":{"user":"bob"}}`)
-		g.want(403, "ann", "POST /v1/tokens", `{"contexts":["bob1"]}`)
+		g.want(404, "ann", "POST /v1/tokens", `{"contexts":["bob1"]}`)
 
 		// The header narrows a wider token, and never lets it choose the metadata of a new chat.
 		for _, reach := range []string{`"metadata":{"org":7}`, `"contexts":["ann1","bob1","planted"]`} {

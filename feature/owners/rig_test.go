@@ -18,6 +18,8 @@ import (
 const (
 	ownerHeader   = "X-Fastpaca-Owner"
 	checkedHeader = "X-Fastpaca-Owner-Checked"
+	// noHeader stands for a request without ownerHeader. An empty value is sent.
+	noHeader = "(none)"
 )
 
 // rig sends requests to one node of a cluster.
@@ -40,7 +42,7 @@ func (g rig) as(user, request, body string, headers ...string) testnode.Result {
 	return g.with(ownerOf(user), request, body, headers...)
 }
 
-// with sends "METHOD path" with a value of the header. Of a stream it returns only the head.
+// with sends "METHOD path" with a value of the header, or with noHeader. Of a stream it returns only the head.
 func (g rig) with(owner, request, body string, headers ...string) testnode.Result {
 	g.T.Helper()
 	response, cancel := g.open(owner, request, body, headers...)
@@ -61,10 +63,15 @@ func (g rig) open(owner, request, body string, headers ...string) (_ *http.Respo
 		headers = append(headers, "Connection", "Upgrade", "Upgrade", "websocket",
 			"Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "dGhlIHNhbXBsZSBub25jZQ==")
 	}
+	wantChecked := ""
+	if owner != noHeader {
+		headers = append(headers, ownerHeader, owner)
+		wantChecked = "true"
+	}
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
-	response, err := g.Open(ctx, method, path, body, append(headers, ownerHeader, owner)...)
+	response, err := g.Open(ctx, method, path, body, headers...)
 	require.NoError(g.T, err, request)
-	require.Equal(g.T, "true", response.Header.Get(checkedHeader), request)
+	require.Equal(g.T, wantChecked, response.Header.Get(checkedHeader), request)
 	return response, func() {
 		response.Body.Close()
 		stop()
@@ -81,7 +88,12 @@ func (g rig) want(status int, user, request, body string, headers ...string) str
 
 // follow opens a stream for a user. until returns its text up to a word, or up to where the node cuts it.
 func (g rig) follow(user, path string) (until func(word string) (text string, ended bool)) {
-	response, cancel := g.open(ownerOf(user), "GET "+path, "")
+	return g.followWith(ownerOf(user), path)
+}
+
+// followWith is follow for a value of the header.
+func (g rig) followWith(owner, path string) (until func(word string) (text string, ended bool)) {
+	response, cancel := g.open(owner, "GET "+path, "")
 	g.T.Cleanup(cancel)
 	require.Equal(g.T, 200, response.StatusCode)
 	lines := bufio.NewScanner(response.Body)
@@ -91,6 +103,9 @@ func (g rig) follow(user, path string) (until func(word string) (text string, en
 			if strings.Contains(text, word) {
 				return text, false
 			}
+		}
+		if strings.Contains(text, `"type":"tombstoned"`) { // the one end with a complete body
+			return text, true
 		}
 		require.ErrorIs(g.T, lines.Err(), io.ErrUnexpectedEOF, "the stream has neither ended nor sent %q", word)
 		return text, true

@@ -61,10 +61,10 @@ const (
 // Pair is a name and a value that the metadata of a context must have.
 type Pair struct{ Name, Value string }
 
-// Grant is what a token allows: some contexts by their ids, or all with some metadata.
+// Grant is what a token allows: some contexts by their ids, all with some metadata, or a share.
 type Grant struct {
 	Contexts []string
-	Pairs    []Pair         // sorted by name; nil if Contexts is set
+	Pairs    []Pair         // sorted by name; only a share has both Contexts and Pairs
 	Prefix   string         // of the ids of all its contexts
 	Subject  string         // the claim sub, if there is one
 	Metadata map[string]any // Pairs with their JSON types
@@ -72,7 +72,13 @@ type Grant struct {
 	Scopes   Scope
 	Ends     time.Time
 	ID       ID
+	// Incarnation is that of the one context of a share.
+	Incarnation string
 }
+
+// IsShare reports whether g is for one context, which must keep its Incarnation and its Pairs. A share
+// has no scope but View.
+func (g *Grant) IsShare() bool { return g.Incarnation != "" }
 
 // Holder names whom the token was given to, for limits and the audit log: its subject, or else what
 // it is for. A new token for the same user therefore has the same holder.
@@ -100,6 +106,16 @@ type claims struct {
 	Scopes   texts          `json:"scopes"`
 	// Prefixed replaces Metadata in a token of a key with a prefix.
 	Prefixed *prefixedClaim `json:"prefixed"`
+	// Share replaces Contexts and Metadata. A node that does not know it therefore finds neither, and
+	// rejects the token.
+	Share *shareClaim `json:"fastpaca_share"`
+}
+
+// shareClaim has the three conditions of a share.
+type shareClaim struct {
+	Context     string         `json:"context"`
+	Incarnation string         `json:"incarnation"`
+	Metadata    map[string]any `json:"metadata"`
 }
 
 // prefixedClaim has the id prefix of a token, and its metadata unless it names contexts.
@@ -147,6 +163,20 @@ func (g *Grant) setContexts(ids []string, metadata map[string]any) error {
 		g.Pairs = append(g.Pairs, Pair{name, text})
 	}
 	slices.SortFunc(g.Pairs, func(a, b Pair) int { return strings.Compare(a.Name, b.Name) })
+	return nil
+}
+
+// setShare makes g a share, or returns what is wrong with the claim.
+func (g *Grant) setShare(c *shareClaim) error {
+	if c.Context == "" || c.Incarnation == "" || len(c.Metadata) == 0 {
+		return errors.New(`"fastpaca_share" requires "context", "incarnation" and "metadata"`)
+	}
+	if err := g.setContexts(nil, c.Metadata); err != nil {
+		return err
+	}
+	g.Contexts = []string{c.Context}
+	g.Incarnation = c.Incarnation
+	g.Scopes &= View
 	return nil
 }
 

@@ -203,7 +203,12 @@ func (t *Tokens) setClaims(g *Grant, payload []byte, own bool) (err error) {
 	if !own {
 		g.Prefix = p.Prefix
 	}
-	if err := g.setContexts(c.Contexts, c.Metadata); err != nil {
+	if c.Share != nil {
+		err = g.setShare(c.Share)
+	} else {
+		err = g.setContexts(c.Contexts, c.Metadata)
+	}
+	if err != nil {
 		return fmt.Errorf("the claims of the token: %w", err)
 	}
 	return nil
@@ -220,12 +225,21 @@ type Wish struct {
 	Life     time.Duration
 	Subject  string // the claim sub; may be empty
 	Prefix   string // of the key that issues the token; the caller checks Contexts against it
+	// Incarnation requests a share of the one context in Contexts, while that has Metadata.
+	Incarnation string
 }
 
 // Sign makes a token. random makes its id unique. The error says what of the wish cannot be.
 func (t *Tokens) Sign(w *Wish, random [8]byte) (text, jti string, ends time.Time, err error) {
 	var g Grant
-	if err = g.setContexts(w.Contexts, w.Metadata); err != nil {
+	var share *shareClaim
+	if w.Incarnation != "" {
+		share = &shareClaim{Context: w.Contexts[0], Incarnation: w.Incarnation, Metadata: w.Metadata}
+		err = g.setShare(share)
+	} else {
+		err = g.setContexts(w.Contexts, w.Metadata)
+	}
+	if err != nil {
 		return "", "", ends, err
 	}
 	if w.Scopes == nil {
@@ -241,12 +255,14 @@ func (t *Tokens) Sign(w *Wish, random [8]byte) (text, jti string, ends time.Time
 	if w.Subject != "" {
 		c["sub"] = w.Subject
 	}
+	if len(w.Contexts) > 0 && w.Prefix != "" { // it keeps the limits of equal subjects apart
+		c["prefixed"] = prefixedClaim{Prefix: w.Prefix}
+	}
 	switch {
+	case share != nil:
+		c["fastpaca_share"] = share
 	case len(w.Contexts) > 0:
 		c["contexts"] = w.Contexts
-		if w.Prefix != "" { // it keeps the limits of equal subjects apart
-			c["prefixed"] = prefixedClaim{Prefix: w.Prefix}
-		}
 	case w.Prefix != "":
 		c["prefixed"] = prefixedClaim{w.Prefix, w.Metadata}
 	default:

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -129,6 +130,38 @@ func TestSign(t *testing.T) {
 	require.ErrorIs(t, err, errSignature)
 	_, _, _, err = tokens.Sign(&Wish{Contexts: []string{"c"}, Scopes: []string{"write"}}, [8]byte{})
 	require.ErrorContains(t, err, `unknown scope "write"`)
+}
+
+func TestShare(t *testing.T) {
+	tokens := NewTokens(Config{Secrets: []string{newSecret}, Now: func() time.Time { return now }})
+	for _, prefix := range []string{"", "shop:"} {
+		wish := &Wish{Contexts: []string{"shop:c"}, Metadata: m{"user": "u7"}, Incarnation: "5.0", Prefix: prefix, Life: time.Hour}
+		text, _, _, err := tokens.Sign(wish, [8]byte{7})
+		require.NoError(t, err)
+		g, err := tokens.Check(text)
+		require.NoError(t, err)
+		require.Equal(t, []any{wish.Contexts, []Pair{{"user", "u7"}}, "5.0", prefix}, []any{g.Contexts, g.Pairs, g.Incarnation, g.Prefix})
+
+		// An older node ignores the claim, and must not find a valid token in the rest.
+		payload, _, err := tokens.verify(text)
+		require.NoError(t, err)
+		var rest m
+		require.NoError(t, json.Unmarshal(payload, &rest))
+		delete(rest, "fastpaca_share")
+		_, err = tokens.Check(own(t, newSecret, rest))
+		require.ErrorContains(t, err, "(a filter) is required")
+	}
+
+	share := m{"context": "c", "incarnation": "5.0", "metadata": m{"user": "u7"}}
+	g, err := tokens.Check(own(t, newSecret, good(m{"contexts": nil, "fastpaca_share": share, "scopes": []string{"view", "send", "generate"}})))
+	require.NoError(t, err)
+	require.Equal(t, View, g.Scopes)
+	for name := range share {
+		partial := maps.Clone(share)
+		delete(partial, name)
+		_, err := tokens.Check(own(t, newSecret, good(m{"contexts": nil, "fastpaca_share": partial})))
+		require.ErrorContains(t, err, `"fastpaca_share" requires`)
+	}
 }
 
 func TestProviderTokens(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
@@ -17,6 +18,9 @@ type Guard struct {
 	// Pairs are metadata that the context must have. The stream ends before the first event
 	// that was written after it lost them.
 	Pairs []state.Pair
+	// Incarnation, unless it is empty, ends the stream before any event of a later context with the
+	// same id and Pairs.
+	Incarnation string
 	// Shows selects the messages whose events are sent, among those that are not removed. nil
 	// sends all.
 	Shows func(message []byte) bool
@@ -32,6 +36,8 @@ type Snapshot struct {
 	Version  uint64
 	Metadata []byte
 	Edits    *ring.Edits
+	// Incarnation is needed only if the Guard has one.
+	Incarnation string
 }
 
 // nextEvent appends the next event for the client to dst.
@@ -80,7 +86,9 @@ func (s *Stream) mayContinue(e state.Event) bool {
 		return false
 	}
 	filter := state.Filter{Pairs: g.Pairs}
-	if s.judged = filter.Takes(&state.Change{Now: s.seen.Metadata}); !s.judged {
+	isReplaced := g.Incarnation != "" && g.Incarnation != s.seen.Incarnation
+	s.judged = !isReplaced && filter.Takes(&state.Change{Now: s.seen.Metadata})
+	if !s.judged {
 		s.end(causeOver)
 	}
 	s.seen.Metadata = nil // a sleeping stream should not keep it in memory
@@ -104,7 +112,11 @@ func (s *Stream) snapshot() (Snapshot, bool) {
 	}
 	var v state.View
 	source.View(&v)
-	return Snapshot{Version: v.Version, Metadata: v.Ext.Metadata, Edits: v.Ext.Edits}, true
+	now := Snapshot{Version: v.Version, Metadata: v.Ext.Metadata, Edits: v.Ext.Edits}
+	if s.params.Guard.Incarnation != "" { // it allocates
+		now.Incarnation = store.Incarnation(&v)
+	}
+	return now, true
 }
 
 // filter reports whether the client may see a message event, and returns it as the client has asked

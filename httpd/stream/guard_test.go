@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 )
 
 // putOwner gives the context, which it may create, to a user.
@@ -26,7 +27,7 @@ func drainStream(s *Stream) string {
 
 // The new context has a lower version than the one by which the stream has judged the old one.
 func TestGuardJudgesAReusedIDAnew(t *testing.T) {
-	f := func(nextUser string, replaceFeed func(*Stream)) (events string, c cause) {
+	f := func(nextUser string, isShare bool, replaceFeed func(*Stream)) (events string, c cause) {
 		t.Helper()
 		r := newTestReplica(t)
 		r.putOwner("u7")
@@ -34,6 +35,11 @@ func TestGuardJudgesAReusedIDAnew(t *testing.T) {
 		s, code := r.streams(1).Open(SSE, []byte("c"), &Params{Include: true, Guard: guard}, 0)
 		require.Equal(t, state.CodeOK, code)
 		defer s.Release()
+		if isShare {
+			var v state.View
+			s.feed.(*localFeed).source.View(&v)
+			guard.Incarnation = store.Incarnation(&v)
+		}
 		s.feed.start(s.wake)
 		defer func() { s.feed.close() }()
 		for range 5 {
@@ -59,11 +65,15 @@ func TestGuardJudgesAReusedIDAnew(t *testing.T) {
 	reattach := func(s *Stream) { require.Equal(t, causeNone, s.reattach()) }
 
 	for name, replaceFeed := range map[string]func(*Stream){"reset": reset, "reattach": reattach} {
-		events, c := f("u8", replaceFeed)
+		events, c := f("u8", false, replaceFeed)
 		require.Empty(t, events, name)
 		require.Equal(t, causeOver, c, name)
 
-		events, c = f("u7", replaceFeed)
+		events, c = f("u7", true, replaceFeed)
+		require.Empty(t, events, name)
+		require.Equal(t, causeOver, c, name)
+
+		events, c = f("u7", false, replaceFeed)
 		require.Contains(t, events, `"text":"aaa"`, name)
 		require.Equal(t, causeNone, c, name)
 	}
