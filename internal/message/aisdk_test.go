@@ -12,6 +12,17 @@ func TestAISDKModel(t *testing.T) {
 	})
 }
 
+func TestTanStack(t *testing.T) {
+	const call = `{"type":"tool-call","id":"c1","name":"f","arguments":"{}","state":"input-complete"`
+	check(t, []sample{
+		{`{"role":"assistant","parts":[` + call + `,"output":7},{"type":"tool-result","toolCallId":"c1","content":"7","state":"complete"}]}`,
+			"fastpaca assistant: call(c1) result(c1)"},
+		{`{"role":"assistant","parts":[` + call + `,"output":7}]}`, "fastpaca assistant: callresult(c1)"},
+		{`{"role":"assistant","parts":[` + call + `}]}`, "fastpaca assistant: call(c1)"},
+		{`{"role":"assistant","parts":[{"type":"tool-call","toolCallId":"c1","id":"x","name":"f","state":"input-available"}]}`, "ai-sdk assistant: open(c1)"},
+	})
+}
+
 func TestAISDK(t *testing.T) {
 	check(t, []sample{
 		{`{"id":"2","role":"assistant","parts":[{"type":"step-start"},{"type":"reasoning","text":"x"},{"type":"tool-search_results","toolCallId":"c2","state":"output-available","input":{},"output":{}},{"type":"text","text":"Found."}]}`,

@@ -40,6 +40,8 @@ func (m *Message) knownSlot(i int) outputSlot {
 			return outputSlot{at: in(old, "result", "errorText")}
 		}
 		return outputSlot{at: in(p.Raw, "output", "errorText")}
+	case p.Kind == KindCallResult && p.Shape == Own:
+		return outputSlot{at: in(p.Raw, "output")}
 	case p.Kind != KindResult || m.hosted(p):
 	case p.Shape == Interactions:
 		return outputSlot{at: in(p.Raw, "result")}
