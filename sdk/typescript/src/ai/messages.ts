@@ -44,6 +44,9 @@ export function isUI(message: Stored): boolean {
   return message.id !== undefined && hasUIRole(message) && Array.isArray(message.parts) && message.parts.every(isUIPart);
 }
 
+/** Reports whether a message has the record of a model call. */
+export const hasRecord = ({ metadata }: Stored): boolean => 'fastpaca_turn' in (metadata ?? {});
+
 /** Returns a message in the format of `useChat`, or one of plain text, without the fields that the store adds. */
 export function toUI<M extends UIMessage>({ seq, id, role, parts, content, metadata }: Stored): M {
   const { fastpaca_turn: _, ...own } = (metadata ?? {}) as Record<string, unknown>;
