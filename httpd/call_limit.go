@@ -4,21 +4,23 @@ import (
 	"fmt"
 
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/store"
 )
 
 // How many model calls a node has in flight. A call lasts seconds or minutes, and holds some memory
 // and its client's connection. It also holds one to the provider, unless HTTP/2 lets calls share that.
 //
-// Above leastCalls, the limit assumes costly calls. Below it, a guess would reject calls that the node
-// can serve, so only descriptors that are sure to be missing lower it.
+// Each call borrows its memory from the node, so a node with many contexts accepts fewer than its limit.
+// What a call needs of connections and descriptors is less certain. Below leastCalls, a guess would reject
+// calls that the node can serve, so only descriptors that are sure to be missing lower the limit.
 
 const (
-	// leastCalls is the limit of a node whose memory limit or connections would give it fewer.
+	// leastCalls is the limit of a node whose connections would give it fewer, or whose memory is unknown.
 	leastCalls = 4096
-	// callMemory of the memory limit allows one call. That is several times what a call takes, because
-	// the limit is meant for messages.
-	callMemory = 1 << 20
+	// callMemory is what a stream takes beside its messages: the stacks of its goroutines, the buffers
+	// of its two connections, and their share of garbage.
+	callMemory = 160 << 10
 	// Calls beyond leastCalls leave 1/spareShare of the file descriptors to other clients.
 	spareShare = 8
 	// ownDescriptors are for the node itself: for its log, its snapshots and its peers.
@@ -32,6 +34,33 @@ const manyCalls = "this caller has as many model calls in flight as the node all
 
 var errNoDescriptors = store.ErrOverloaded.New("this node has too few file descriptors left for a model call; " +
 	"retry after a pause, close idle connections, or raise the node's limit of open files")
+
+var errNoCallMemory = store.ErrOverloaded.New("this node's conversations and model calls fill its memory, and nothing was done; " +
+	"retry after a pause, add nodes, or raise the node's " + byMemory.setting)
+
+// callSlot is what a model call holds, beside the room for its messages. The zero value holds nothing.
+type callSlot struct {
+	place quota.Share // in replies.running
+	repay func()      // returns its callMemory
+}
+
+// borrowFor takes the memory of a call, and reports whether the node had it.
+func (s *Server) borrowFor(slot *callSlot) (ok bool) {
+	if s.cfg.Lend == nil {
+		return true
+	}
+	slot.repay, ok = s.cfg.Lend(callMemory)
+	return ok
+}
+
+// Release empties the slot.
+func (s *callSlot) Release() {
+	if s.repay != nil {
+		s.repay()
+		s.repay = nil
+	}
+	s.place.Release()
+}
 
 // callBound is the resource that sets a callLimit.
 type callBound struct {
@@ -54,12 +83,14 @@ type callLimit struct {
 
 // callLimit returns the limit for a node of this size.
 func (c *Config) callLimit() callLimit {
-	calls, bound := c.Memory.Messages()/callMemory, byMemory
-	halfOfConnections := int64(c.MaxConns / 2)
-	if halfOfConnections < calls {
-		calls, bound = halfOfConnections, byConnections
+	calls, bound := c.Memory.Calls()/callMemory, byMemory
+	if c.Memory.Calls() == 0 {
+		calls = leastCalls
 	}
-	calls = max(calls, leastCalls)
+	connections := max(int64(c.MaxConns/2), leastCalls)
+	if connections < calls {
+		calls, bound = connections, byConnections
+	}
 	if c.Descriptors != nil {
 		allowed := c.callsByDescriptors()
 		if allowed < calls {

@@ -26,16 +26,16 @@ func TestCallLimitFollowsTheNode(t *testing.T) {
 		bound              callBound
 	}{
 		{quota.Plan{}, DefaultMaxConns, plenty, 4096, byMemory},
-		{quota.Plan{Total: 256 * mib}, DefaultMaxConns, plenty, 4096, byMemory},
-		{quota.Plan{Total: 512 * mib}, DefaultMaxConns, plenty, 4096, byMemory},
-		{quota.Plan{Total: 4 * gib}, DefaultMaxConns, plenty, 4096, byMemory},
-		{quota.Plan{Total: 8 * gib}, DefaultMaxConns, plenty, 4915, byMemory},
-		{quota.Plan{Total: 64 * gib, MessageLimit: 256 * mib}, DefaultMaxConns, plenty, 4096, byMemory},
-		{quota.Plan{Total: 64 * gib}, DefaultMaxConns, plenty, 8192, byConnections},
+		{quota.Plan{Total: 256 * mib}, DefaultMaxConns, plenty, 573, byMemory},
+		{quota.Plan{Total: 512 * mib}, DefaultMaxConns, plenty, 1320, byMemory},
+		{quota.Plan{Total: 1 * gib}, DefaultMaxConns, plenty, 2949, byMemory},
+		{quota.Plan{Total: 4 * gib}, DefaultMaxConns, plenty, 8192, byConnections},
+		{quota.Plan{Total: 64 * gib, MessageLimit: 256 * mib}, DefaultMaxConns, plenty, 8192, byConnections},
+		{quota.Plan{Total: 256 * mib, MessageLimit: 150 * mib}, DefaultMaxConns, plenty, 743, byMemory},
 		{quota.Plan{Total: 64 * gib}, 5000, plenty, 4096, byConnections},
-		{quota.Plan{Total: 64 * gib}, 100_000, plenty, 39_321, byMemory},
+		{quota.Plan{Total: 8 * gib}, 100_000, plenty, 23_592, byMemory},
 		{quota.Plan{Total: 64 * gib}, 100_000, 65_536, 28_672, byDescriptors},
-		{quota.Plan{Total: 1 * gib}, DefaultMaxConns, 4096, 4096, byMemory}, // calls may share a connection
+		{quota.Plan{Total: 1 * gib}, DefaultMaxConns, 4096, 2949, byMemory}, // calls may share a connection
 		{quota.Plan{Total: 64 * gib}, DefaultMaxConns, 4096, 4096, byDescriptors},
 	} {
 		cfg := Config{Memory: c.memory, MaxConns: c.conns, Descriptors: func() int64 { return int64(c.descriptors) }}
@@ -134,6 +134,27 @@ func TestCallNeedsDescriptorsThatAreLeft(t *testing.T) {
 	require.EqualValues(t, 3, g.model.calls.Load())
 
 	g.descriptors.Store(1000)
+	require.Equal(t, 200, g.callKeepingAlive(t).status)
+}
+
+func TestCallBorrowsItsMemory(t *testing.T) {
+	memory := &quota.Bytes{Max: 3 * callMemory}
+	g := newCallingRig(t, 1000, func(c *Config) {
+		c.Lend = func(bytes int64) (func(), bool) {
+			if !memory.Take(int(bytes)) {
+				return nil, false
+			}
+			return func() { memory.Add(-bytes) }, true
+		}
+	})
+	g.startCalls(t, 3)
+	a := g.callKeepingAlive(t)
+	g.finishCalls()
+	require.Equal(t, 503, a.status)
+	require.Contains(t, a.body, "conversations and model calls fill its memory")
+	require.True(t, a.closed)
+	isRepaid := func() bool { return memory.Load() == 0 && g.s.replies.running.Stats().Used == 0 }
+	require.Eventually(t, isRepaid, time.Minute, time.Millisecond)
 	require.Equal(t, 200, g.callKeepingAlive(t).status)
 }
 

@@ -25,6 +25,7 @@ func (n *Node) memoryUse() memoryUse {
 	cache := n.stats.cacheBytes.Load()
 	return memoryUse{
 		limit: n.opt.Memory.Messages(), withheld: n.opt.Memory.Withheld(),
+		lent:   max(n.lentBytes.Load()-n.opt.Memory.Spare(), 0),
 		active: n.stats.activeBytes.Load() + cache, cache: cache,
 		index: n.stats.indexBytes.Load() + n.idle.IndexBytes(), countedIndex: n.stats.countedIndexBytes.Load(),
 	}

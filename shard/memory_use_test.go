@@ -43,6 +43,32 @@ func TestWithheldMemoryIsLeftToTheIndex(t *testing.T) {
 	require.False(t, u.indexFull() || u.activeFull())
 }
 
+func TestCallsTakeMemoryFromTheCache(t *testing.T) {
+	u := memoryUse{limit: 100_000, active: 75_000}
+	require.False(t, u.aboveTarget(0))
+	// Each round lends what it can, and then evicts.
+	for range 50 {
+		for !u.hasLentTooMuch() {
+			u.lent += 100
+		}
+		u.lent -= 100
+		require.False(t, u.activeFull(), "a reply would wait at %+v", u)
+		require.LessOrEqual(t, u.active+u.lent, u.limit)
+		for u.aboveTarget(0) {
+			u.active -= 100
+		}
+	}
+	require.Equal(t, u.minActive(), u.active)
+	require.Equal(t, u.limit-u.minActive(), u.lent)
+}
+
+func TestFullIndexLeavesMemoryForSomeCalls(t *testing.T) {
+	u := memoryUse{limit: 100_000, index: 99_000, countedIndex: 99_000, active: 10_000, lent: 10_000}
+	require.False(t, u.hasLentTooMuch())
+	u.lent++
+	require.True(t, u.hasLentTooMuch())
+}
+
 func TestIndexLeavesRoomForActiveContexts(t *testing.T) {
 	suite.Sequential(t)
 	r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit, o.SnapshotBytes = 100<<10, 1<<20 })

@@ -22,6 +22,8 @@ const (
 
 	// messagePercent is the default share of the index and the active contexts.
 	messagePercent = 60
+	// callPercent is the most that model calls take of that share. Their turns need the rest.
+	callPercent = 75
 	// fixedBytes is about what does not shrink with a node: its code, the token tables, 256 shards,
 	// and the copies of a few large requests.
 	fixedBytes = 192 << 20
@@ -90,6 +92,18 @@ func (p Plan) Withheld() int64 {
 
 // Active returns the memory of the index and the active contexts from which writes wait for evictions.
 func (p Plan) Active() int64 { return p.Messages() - p.Withheld() }
+
+// Spare returns the memory that model calls take before they take any from the active contexts.
+func (p Plan) Spare() int64 {
+	if p.MessageLimit > 0 {
+		return max(p.Total/100*messagePercent-p.MessageLimit, 0)
+	}
+	// The other half stays for the copies of a large request.
+	return p.Withheld() / 2
+}
+
+// Calls returns the most memory that model calls can take together, on a node without contexts; 0: unknown.
+func (p Plan) Calls() int64 { return p.Spare() + p.Active()/100*callPercent }
 
 // Requests returns the size of the Room for clients, which is that of three quotas without their
 // upper bound.
