@@ -19,6 +19,11 @@ import (
 // share one write. Past a limit the message stays hidden, as in the second case.
 const maxStoredAgain, maxStoredAgainBytes = MaxInput, 4 << 20
 
+// copiesPerLive bounds the copies that returns leave in the log, for each live message. A user who hides and
+// shows all the time would otherwise make the log grow with the square of the chat. Past the bound the message
+// stays hidden too, until the chat has grown.
+const copiesPerLive = 4
+
 // branch is a point from which a turn stores the request again.
 type branch struct {
 	first int    // the index of the first sent message after it
@@ -47,6 +52,10 @@ func (f *follower) canStoreAgain(found *changes, match *Result) bool {
 		return false
 	}
 	if again := f.turn.Input[from.first:]; len(again) > maxStoredAgain || sizeOf(again) > maxStoredAgainBytes {
+		return false
+	}
+	// The model may not read a request that has a removed text, so only copies can give it the message.
+	if found.outdatedBefore == 0 && f.hasManyCopies() {
 		return false
 	}
 	purged := f.turn.out.Purged
@@ -85,6 +94,21 @@ func (f *follower) canStoreAgain(found *changes, match *Result) bool {
 	}
 	resent := f.turn.inputPrints()[from.first:match.First]
 	return !slices.ContainsFunc(resent, isOutOfReach) && !slices.ContainsFunc(resent, f.wasOmittedEdit)
+}
+
+// hasManyCopies reports whether the compared part of the log has reached copiesPerLive. Only texts of the request
+// count, so replies that were regenerated do not.
+func (f *follower) hasManyCopies() bool {
+	copies := 0
+	counted := map[[2]uint64]bool{}
+	for _, print := range f.turn.inputPrints() {
+		if !print.IsBlank() && !counted[textOf(print)] {
+			counted[textOf(print)] = true
+			copies += len(f.goneCopies(print))
+		}
+	}
+	oldest := f.Last() - min(f.Last(), MaxCompared) + 1
+	return copies > copiesPerLive*f.op.View.Ext.Edits.Count(oldest, f.Last())
 }
 
 // findOriginals returns Window.Originals. Among equal texts, the n-th sent one is the copy of the n-th stored one.

@@ -67,6 +67,58 @@ func TestAnyCopyLeadsToAllThatWereStoredAgain(t *testing.T) {
 	})
 }
 
+// toggle has the user hide q2 and a2 in every second turn of a new chat, and returns the chat's words.
+func (c *chat) toggle(t *testing.T, turns int) []string {
+	words := strings.Fields("q1 a1 q2 a2 q3 a3")
+	c.run("chat " + strings.Join(words, " "))
+	for i := range turns {
+		words = append(words, fmt.Sprint("q", i+4))
+		sent := words
+		if i%2 == 0 {
+			sent = slices.Concat(words[:2], words[4:])
+		}
+		reply := fmt.Sprint("a", i+4)
+		c.run("send " + strings.Join(sent, " ") + " > " + reply)
+		require.Equal(t, strings.Join(sent, " "), wordsOf(c.Last().List()), "turn %d", i)
+		words = append(words, reply)
+	}
+	return words
+}
+
+func TestTogglingGrowsTheLogLinearly(t *testing.T) {
+	testnode.WithNode(t, nil, func(t *testing.T, node *testnode.Cluster) {
+		logged := map[int]int{}
+		for _, turns := range []int{14, 140} {
+			c := &chat{Rig: &node.Rig, node: node, id: fmt.Sprint("c", turns), mode: "full", path: testnode.Chat}
+			words := c.toggle(t, turns)
+			logged[turns] = int(c.OK("GET", testnode.ContextPath(c.id), nil).Fields().Number("last_seq"))
+			require.LessOrEqual(t, logged[turns], 6*len(words))
+			live := strings.Replace(c.liveWords(c.id), "q2 a2 ", "", 1)
+			require.Equal(t, strings.Join(slices.Concat(words[:2], words[4:]), " "), live)
+
+			// A purge still reaches every copy, and the request that the model reads.
+			c.run("purge-oldest q2")
+			require.Empty(t, c.logged("q2"))
+			c.run("send " + strings.Join(words, " ") + " q0 > a0")
+			require.NotContains(t, strings.Fields(wordsOf(c.Last().List())), "q2")
+		}
+		require.LessOrEqual(t, logged[140], 12*logged[14])
+	})
+}
+
+func TestRegenerationsDoNotCountAsCopies(t *testing.T) {
+	testnode.WithNode(t, nil, func(t *testing.T, node *testnode.Cluster) {
+		c := &chat{Rig: &node.Rig, node: node, id: "c", mode: "full", path: testnode.Chat}
+		c.run("chat q1 a1 q2 a2 q3 a3")
+		for i := range 60 {
+			c.run(fmt.Sprint("send q1 a1 q2 a2 q3 > a", 100+i))
+		}
+		c.run("send q1 a1 q3 a159 q4 > a4")
+		c.run("send q1 a1 q2 a2 q3 a159 q4 a4 q5 > a5")
+		require.Equal(t, "q1 a1 q2 a2 q3 a159 q4 a4 q5 a5", c.liveWords(c.id))
+	})
+}
+
 // A fork has other seqs, and a back end may copy a message with its metadata.
 func TestCopiedMarkTiesNoMessages(t *testing.T) {
 	testnode.WithNode(t, nil, func(t *testing.T, node *testnode.Cluster) {
