@@ -1,6 +1,7 @@
 package httpd
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -77,6 +78,23 @@ type forwarded struct {
 	target  []byte
 	headers [requestHeaderCount][]byte // nil: not there
 	body    []byte
+	// begun marks a part of a request that has begun, such as the gateway's reply or a page of a fork.
+	// The leader's overload gate must not reject it.
+	begun bool
+}
+
+// begunMark ends the target of a frame that has forwarded.begun.
+const begunMark = "&begun"
+
+// appendBegun ends the query of a frame, so that it has begunMark only if begun is true, whatever the client has written.
+func appendBegun(query []byte, begun bool) []byte {
+	if begun {
+		return append(query, begunMark...)
+	}
+	if bytes.HasSuffix(query, []byte(begunMark)) {
+		return append(query, '&')
+	}
+	return query
 }
 
 // appendForwarded appends the frame of a request with this path and query. ok is false where the wire
@@ -135,6 +153,7 @@ func (f *forwarded) decode(frame []byte) error {
 	if f.target, rest, ok = cutCounted(rest); !ok {
 		return errForwardShort
 	}
+	f.target, f.begun = bytes.CutSuffix(f.target, []byte(begunMark))
 	for i := range f.headers {
 		f.headers[i] = nil
 		if mask>>i&1 == 0 {

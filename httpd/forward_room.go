@@ -51,7 +51,7 @@ func (op *operation) hasAllowance() bool {
 // forwardWithRoom is forward for a response that needs the caller's room.
 func (s *Server) forwardWithRoom(ctx *fasthttp.RequestCtx, w *work, op *operation, group uint32, deadline time.Time) error {
 	if !op.hasAllowance() {
-		return s.forwardPastGate(ctx, w, op, group, deadline)
+		return s.forward(ctx, w, op, group, 0, deadline)
 	}
 	err := s.forward(ctx, w, op, group, s.allowanceFor(w, len(ctx.Request.Body())), deadline)
 	size := neededRoom(err)

@@ -155,6 +155,7 @@ func TestFloodedLeaderFinishesWhatHasBegun(t *testing.T) {
 	assert.Equal(t, 201, response.Status, "%s", response.Body)
 	assert.Zero(t, response.RetryAfter)
 	follower.refused(503, "overloaded", "POST", "/v1/contexts/chat/messages", body)
+	follower.refused(503, "overloaded", "POST", "/v1/contexts/chat/messages?"+begunMark, body)
 	assert.Contains(t, follower.ok(200, "GET", "/v1/contexts/chat", ""), `"last_seq":2,`)
 }
 
