@@ -24,7 +24,7 @@ var (
 )
 
 var errChoked = errors.New("peer: small packets arrive from the other node, but data does not; " +
-	"the likely cause is a wrong MTU, as on an overlay network or a VPN")
+	"the link is congested, or has a wrong MTU, as on an overlay network or a VPN")
 
 // sendFullPing makes fullPing the first frame of a data session. Nothing else may use s yet.
 func (s *session) sendFullPing() {
