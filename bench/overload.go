@@ -13,8 +13,10 @@ var overloadScenario = scenario{
 }
 
 const (
-	// overloadConns is how many turns are in flight at most. Later ones wait in the client.
-	overloadConns = 2048
+	// overloadConns are open at the start. Like independent users, a turn that finds them busy opens its own,
+	// up to mostOverloadConns. A queue in the driver would hide the load from the nodes, and count against them.
+	overloadConns     = 2048
+	mostOverloadConns = 16_000
 	// patience is how long a turn may take and still count as a success.
 	patience = 2 * time.Second
 	// recoveryTime after the overload, latency has to be normal.
@@ -54,7 +56,8 @@ func (t *turnBench) overload(name string, start func() (*server, error)) error {
 		return err
 	}
 	calm := phase{capacity / 10, span}
-	outcomes, err := s.openLoop(t.agent, how, overloadConns, calm, phase{2 * capacity, span}, phase{calm.rate, recoveryTime}, calm)
+	conns := connections{overloadConns, mostOverloadConns}
+	outcomes, err := s.openLoop(t.agent, how, conns, calm, phase{2 * capacity, span}, phase{calm.rate, recoveryTime}, calm)
 	if err != nil {
 		return err
 	}

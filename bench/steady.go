@@ -245,7 +245,7 @@ func (t *turnBench) measureSteady(name string, s *store, how reading) (*steadyRo
 		return cpu, written
 	}
 	cpuBefore, writtenBefore := usage()
-	outcomes, err := s.openLoop(t.agent, how, steadyConns, phase{t.opt.steady.rate, t.opt.steady.duration})
+	outcomes, err := s.openLoop(t.agent, how, connections{steadyConns, steadyConns}, phase{t.opt.steady.rate, t.opt.steady.duration})
 	if err != nil {
 		return nil, err
 	}

@@ -61,18 +61,39 @@ func runSchedule(outcomes []outcome, prepare func(turn int) func() error) {
 	running.Wait()
 }
 
-// openLoop starts turns in random conversations at the times that the phases say. A turn that finds
-// all connections busy waits, which counts as latency.
-func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]outcome, error) {
+// connections are those of an open loop. It begins with opened, and dials more while all are busy, up to most.
+type connections struct{ opened, most int }
+
+// openLoop starts turns in random conversations at the times that the phases say. A turn that gets no
+// connection waits, which counts as latency.
+func (s *store) openLoop(a *agent, how reading, conns connections, phases ...phase) ([]outcome, error) {
 	// The connections take turns, since a server closes one that stays unused.
-	pool := make(chan peers.Session, conns)
-	for i := range conns {
+	pool := make(chan peers.Session, conns.most)
+	defer func() {
+		for len(pool) > 0 {
+			(<-pool).Close()
+		}
+	}()
+	for i := range conns.opened {
 		session, err := s.dial(i, how)
 		if err != nil {
 			return nil, err
 		}
-		defer session.Close()
 		pool <- session
+	}
+	var dialed atomic.Int64
+	dialed.Store(int64(conns.opened))
+	take := func() (peers.Session, error) {
+		select {
+		case session := <-pool:
+			return session, nil
+		default:
+		}
+		number := int(dialed.Add(1))
+		if number > conns.most {
+			return <-pool, nil
+		}
+		return s.dial(number-1, how)
 	}
 	outcomes := schedule(phases...)
 	rng := rand.New(rand.NewPCG(1, uint64(len(outcomes))))
@@ -83,9 +104,12 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 		}
 		messages := s.nextExchange(a, c)
 		return func() error {
-			session := <-pool
+			session, err := take()
+			if err != nil {
+				return err
+			}
 			defer func() { pool <- session }()
-			_, err := session.Turn(contextID(turnPrefix, c), messages)
+			_, err = session.Turn(contextID(turnPrefix, c), messages)
 			return err
 		}
 	})

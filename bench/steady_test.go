@@ -38,12 +38,26 @@ func TestOpenLoopCountsTheWaitForAConnection(t *testing.T) {
 		var turns atomic.Int64
 		s := &store{steps: make([]int, 10)}
 		s.dial = func(int, reading) (peers.Session, error) { return stallingSession{turns: &turns}, nil }
-		outcomes, err := s.openLoop(a, reading{}, 1, phase{100, 3 * time.Second}, phase{200, time.Second})
+		outcomes, err := s.openLoop(a, reading{}, connections{1, 1}, phase{100, 3 * time.Second}, phase{200, time.Second})
 		require.NoError(t, err)
 		require.Len(t, outcomes, 500)
 		require.ErrorIs(t, firstError(outcomes), errStalled)
 		require.InDelta(t, 550, quantileMs(between(outcomes, time.Second, 2*time.Second), 0.5), 20)
 		require.InDelta(t, 1, quantileMs(between(outcomes, 3*time.Second, 4*time.Second), 0.99), 0.01)
+	})
+}
+
+func TestOpenLoopDialsWhileItsConnectionsAreBusy(t *testing.T) {
+	a, err := newAgent()
+	require.NoError(t, err)
+	suite.InFakeTime(t, func(t *testing.T) {
+		var turns atomic.Int64
+		s := &store{steps: make([]int, 10)}
+		s.dial = func(int, reading) (peers.Session, error) { return stallingSession{turns: &turns}, nil }
+		outcomes, err := s.openLoop(a, reading{}, connections{1, 2}, phase{100, 3 * time.Second})
+		require.NoError(t, err)
+		require.ErrorIs(t, firstError(outcomes), errStalled)
+		require.InDelta(t, 1, quantileMs(between(outcomes, time.Second, 2*time.Second), 0.5), 0.01)
 	})
 }
 
