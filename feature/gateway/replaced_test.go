@@ -22,13 +22,18 @@ func (g *rig) replacedWarnings(id string) (n int) {
 }
 
 // withSideRequests returns the steps of a chat that begins with opening, and has these tasks after each turn.
+// The task "quote" resends the history, and the others do not.
 func withSideRequests(turns int, opening string, tasks ...string) (steps []string) {
 	history := opening
 	for n := range turns {
 		steps = append(steps, fmt.Sprintf("%s Q%d > A%[2]d", history, n))
 		history += fmt.Sprintf(" Q%d A%[1]d", n)
 		for _, task := range tasks {
-			steps = append(steps, fmt.Sprintf("%s Q%s%d > A%[2]s%[3]d", opening, task, n))
+			before := opening
+			if task == "quote" {
+				before = history
+			}
+			steps = append(steps, fmt.Sprintf("%s Q%s%d > A%[2]s%[3]d", before, task, n))
 		}
 	}
 	return steps
@@ -58,6 +63,8 @@ func TestReplacedChatWarnsOnce(t *testing.T) {
 	}{
 		{"suggestions", "full", withSideRequests(6, "", "suggest"), 1},
 		{"several-tasks", "full", withSideRequests(8, "", "title", "tags"), 1},
+		{"quoting-task-first", "full", withSideRequests(6, "", "quote", "title", "tags"), 1},
+		{"quoting-task-last", "full", withSideRequests(6, "", "title", "quote"), 1},
 		{"same-prompt", "full", withSideRequests(6, "S", "suggest"), 1},
 		{"four-tries-of-another-question", "full", withSideRequests(5, "", "other"), 0},
 		{"one-title", "full", slices.Insert(withSideRequests(12, ""), 1, "Qtitle > Atitle"), 0},

@@ -10,7 +10,8 @@
 //	tags t       q1 a1 q2        a return
 //
 // A user who edits the first question, or switches between its branches, sends the same requests. So
-// only a long run of them counts, without an ordinary turn in between.
+// only a long run of them counts. A side request that resends the history looks like an ordinary turn,
+// so a few of those may lie between a return and the next start.
 package replaced
 
 import (
@@ -22,6 +23,9 @@ import (
 // minRun is the number of starts and returns in a row that no user is expected to make. Side requests
 // after each reply reach it in the sixth turn.
 const minRun = 10
+
+// maxOrdinary is the number of ordinary turns that a run outlasts.
+const maxOrdinary = 3
 
 // effect is what a turn does to the stored conversation.
 type effect uint8
@@ -36,8 +40,20 @@ const (
 type run struct {
 	length int
 	newest effect
+	// ordinary counts the turns since the newest, which have not replaced the conversation.
+	ordinary int
 	// lastSeq is that of the context when the newest began.
 	lastSeq uint64
+}
+
+// afterOrdinaryTurn returns what is left of a run.
+func (r run) afterOrdinaryTurn() run {
+	// Nobody continues a side request, so that start was a user's.
+	if r.newest == starts || r.ordinary == maxOrdinary {
+		return run{}
+	}
+	r.ordinary++
+	return r
 }
 
 // Watch follows the turns of the contexts that a node leads. The zero value is ready for use by any
@@ -56,12 +72,15 @@ func (w *Watch) NoteTurn(id []byte, request *turn.Request, begun *turn.Window) b
 	switch {
 	case now.newest == continues:
 		if before.length > 0 {
-			w.runs.Put(key, run{})
+			w.runs.Put(key, before.afterOrdinaryTurn())
 		}
 		return false
 	case now.lastSeq == before.lastSeq:
 		// Nothing was stored since: the gateway has rebuilt the window, or the client retries.
 		return false
+	case now.newest == returns && before.ordinary > 0:
+		// A user has talked in one branch, and switches to another.
+		now.length = 1
 	case now.newest == starts && before.newest == starts:
 		// A user may reword the first question any number of times.
 		now.length = before.length
