@@ -1,6 +1,7 @@
 package window
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -56,4 +57,26 @@ func TestVersion6TellsAFinalReplyByItsFlags(t *testing.T) {
 	step := toolStep{id: 1, results: []int{5}}
 	require.False(t, keepsQuestion(t, state.RulesForks, step.messages("ai-sdk")...))
 	require.False(t, keepsQuestion(t, state.RulesForks, append(step.messages("openai"), asSystem.json(0))...))
+}
+
+// A chat may rest after any message, so a window of short messages must not be left above its trigger.
+func TestSummariesEndNeedsCompaction(t *testing.T) {
+	policy := budgetPolicy(state.Retention{})
+	policy.Summarize = true
+	const budget = 1000
+	// With both a longer prompt and a longer summary, only the newest exchanges would be left to summarize.
+	for _, c := range []struct{ system, summary uint64 }{{1, 50}, {1, 300}, {100, 175}, {100, 300}, {200, 50}, {200, 175}} {
+		k := newTalk(t, settings(budget, policy))
+		k.append(uint32(c.system), asSystem.json(0))
+		rng := rand.New(rand.NewPCG(c.system, c.summary))
+		for turn := range 100 {
+			k.append(5+rng.Uint32N(20), asQuestion.json(0))
+			k.append(5+rng.Uint32N(60), asReply.json(0))
+			for through := k.plan(budget); through > 0; through = k.plan(budget) {
+				k.storeSummary(through, c.summary)
+			}
+			got := k.window(0)
+			require.False(t, got.Needs, "%+v, turn %d: %d tokens", c, turn, got.Used)
+		}
+	}
 }
