@@ -21,11 +21,11 @@ const foldParameter = "fold"
 // It always names the order, since a leader serves a query without filter and order in another form.
 func leaderQuery(ctx *fasthttp.RequestCtx, f *listFilter) string {
 	_, query := target(ctx)
-	pairs := []string{"order=" + f.order}
+	pairs := f.orderPairs()
 	for pair := range strings.SplitSeq(string(query), "&") {
 		rawName, _, _ := strings.Cut(pair, "=")
-		name, _ := url.QueryUnescape(rawName) // a malformed name is neither of the two
-		if name != foldParameter && name != "order" {
+		name, _ := url.QueryUnescape(rawName) // a malformed name is none of these
+		if name != foldParameter && name != "order" && name != messageParameter {
 			pairs = append(pairs, pair)
 		}
 	}
@@ -43,8 +43,12 @@ func (s *Server) foldPage(contexts [][]byte) ([][]byte, error) {
 		member.ID = fields.Text("id")
 		member.Metadata = fields.Get("metadata")
 		createdErr := member.CreatedAt.UnmarshalJSON(fields.Get("created_at"))
-		updatedErr := member.UpdatedAt.UnmarshalJSON(fields.Get("updated_at"))
-		if err := cmp.Or(createdErr, updatedErr); err != nil {
+		lastMessage := fields.Get("last_message_at")
+		if lastMessage == nil { // Fallback for 0.12, whose leaders send no such field.
+			lastMessage = fields.Get("updated_at")
+		}
+		messageErr := member.LastMessageAt.UnmarshalJSON(lastMessage)
+		if err := cmp.Or(createdErr, messageErr); err != nil {
 			return nil, err
 		}
 		members[i] = member

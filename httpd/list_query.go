@@ -34,7 +34,7 @@ type listFilter struct {
 }
 
 // orders are the values of the parameter order, without the "-" that turns them round.
-var orders = [...]string{state.ByUpdated: "updated_at", state.ByCreated: "created_at", state.ByID: "id"}
+var orders = [...]string{state.ByUpdated: "updated_at", state.ByCreated: "created_at", state.ByID: "id", state.ByMessage: "last_message_at"}
 
 // statuses are the values of the parameter status.
 var statuses = [...]string{state.AnyStatus: "", state.ActiveOnly: "active", state.TombstonedOnly: "tombstoned"}
@@ -129,7 +129,7 @@ func (f *listFilter) set(name, value string) (problem string) {
 		by, descending := strings.CutPrefix(value, "-")
 		i := slices.Index(orders[:], by)
 		if i < 0 && value != "" {
-			return `parameter "order" must be updated_at, created_at or id, with an optional "-" prefix for descending order`
+			return `parameter "order" must be last_message_at, updated_at, created_at or id, with an optional "-" prefix for descending order`
 		}
 		f.Order, f.Descending, f.order = state.ListOrder(max(i, 0)), descending, value
 	default:
@@ -194,9 +194,12 @@ func (f *listFilter) appendFilter(dst []byte) []byte {
 	return append(jsonscan.AppendQuoted(append(dst, `"order":`...), f.order), '}')
 }
 
-// hash is the same for equal filters, on every node and in every version.
+// hash is the same for equal filters, on every node and in every version. The orders updated_at and
+// last_message_at share it, so that a cursor stays valid during and after an upgrade.
 func (f *listFilter) hash() uint64 {
 	h := fnv.New64a()
-	h.Write(f.appendFilter(nil))
+	shared := *f
+	shared.order = f.leaderOrder()
+	h.Write(shared.appendFilter(nil))
 	return h.Sum64()
 }

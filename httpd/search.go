@@ -21,6 +21,7 @@ func (s *Server) serveSearch(ctx *fasthttp.RequestCtx, w *work, f *listFilter) e
 	}
 	here := s.store.ListPart(&f.ListQuery)
 	if w.forwarded {
+		f.readLeaderOrder(ctx)
 		f.MaxBytes = min(s.partBytes(ctx), maxPartBytes)
 		return servePart(ctx, func(dst, request []byte) ([]byte, error) {
 			shards, witnesses := store.SplitRequest(request)

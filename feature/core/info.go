@@ -20,6 +20,7 @@ type Info struct {
 	LastSeq        uint64          `json:"last_seq"`
 	CreatedAt      time.Time       `json:"created_at"`
 	UpdatedAt      time.Time       `json:"updated_at"`
+	LastMessageAt  time.Time       `json:"last_message_at"`
 	TokenBudget    uint64          `json:"token_budget"`
 	TokenEstimator string          `json:"token_estimator"`
 	TTLSeconds     uint64          `json:"ttl_seconds"`

@@ -72,15 +72,15 @@ func preferBranches(members []*core.Info) []*core.Info {
 	return branches
 }
 
-// lastWritten returns the member with the newest message. UpdatedAt alone would mislead, since a
-// rename or a restore updates the whole family, in any order. It sorts members.
+// lastWritten returns the member with the newest message. LastMessageAt alone would mislead: in
+// contexts from 0.12 it may be the time of a rename, which updates the whole family. It sorts members.
 func lastWritten(ctx context.Context, store core.Store, members []*core.Info) *core.Info {
-	slices.SortStableFunc(members, func(a, b *core.Info) int { return b.UpdatedAt.Compare(a.UpdatedAt) })
+	slices.SortStableFunc(members, func(a, b *core.Info) int { return b.LastMessageAt.Compare(a.LastMessageAt) })
 	best := members[0]
 	var newest time.Time
 	for _, c := range members {
-		// No message is newer than its context's update, so one read usually decides.
-		if !c.UpdatedAt.After(newest) {
+		// No message is newer than LastMessageAt, so one read usually decides.
+		if !c.LastMessageAt.After(newest) {
 			break
 		}
 		written, err := writtenAt(ctx, store, c)
@@ -99,5 +99,8 @@ func writtenAt(ctx context.Context, store core.Store, c *core.Info) (at time.Tim
 		return c.CreatedAt, err
 	}
 	err = at.UnmarshalJSON(page.Messages[0].Fields().Get("inserted_at"))
+	if at.After(c.LastMessageAt) {
+		at = c.LastMessageAt // it has replaced an older message, as a rating does
+	}
 	return at, err
 }

@@ -173,7 +173,8 @@ func TestCatalogBytes(t *testing.T) {
 	}
 	per := float64(heap()-before) / n
 	t.Logf("%.1f bytes per context with an id of %d and %d pairs of metadata; the catalog says %.1f", per, id, pairs, float64(l.bytes.Load())/n)
-	require.Less(t, per, catalogBytes+id+pairs*pairBytes+2.0)
-	require.InDelta(t, per, float64(l.bytes.Load())/n, 2)
+	const uncounted = 8 // catalogChunk.message
+	require.Less(t, per, catalogBytes+uncounted+id+pairs*pairBytes+2.0)
+	require.InDelta(t, per-uncounted, float64(l.bytes.Load())/n, 2)
 	runtime.KeepAlive(&l)
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 )
@@ -10,7 +11,7 @@ import (
 // leader build it from the records that they read anyway, and Apply keeps it up to date. One
 // goroutine writes; any may read (search.go).
 //
-// A context takes 28 bytes and its id here, and 8 bytes for each pair of its metadata (pairs.go).
+// A context takes 36 bytes and its id here, and 8 bytes for each pair of its metadata (pairs.go).
 // After the first list by id it takes 4 more (ids.go).
 type catalog struct {
 	dir atomic.Pointer[[]*catalogChunk] // the writer appends behind what readers know
@@ -31,6 +32,7 @@ type catalogChunk struct {
 	ids     atomic.Pointer[[]byte]       // one behind the other, and room for more
 	changed [chunkContexts]atomic.Uint64 // updated_at in Unix ms << 1 | tombstonedBit
 	created [chunkContexts]int64         // in Unix ms
+	message [chunkContexts]atomic.Int64  // View.MessageMs
 	entry   [chunkContexts]atomic.Uint64 // of the log that changed it last
 	newest  atomic.Uint64                // of entry
 	end     [chunkContexts]uint16        // of each id in ids
@@ -39,7 +41,7 @@ type catalogChunk struct {
 const (
 	tombstonedBit  = 1
 	removedWord    = 1<<64 - 1 // in changed: there is no such context any more
-	catalogBytes   = 28        // of a context in a catalogChunk
+	catalogBytes   = 28        // of a context in a catalogChunk, without message: see CountedIndexBytes
 	catalogIDsRoom = 128
 )
 
@@ -56,6 +58,7 @@ type listed struct {
 	id         []byte
 	createdMs  int64
 	updatedMs  int64
+	messageMs  int64 // Ext.MessageMs
 	tombstoned bool
 	pairs      []uint32 // as appendPairs gives them
 	entry      uint64   // Context.entry
@@ -66,7 +69,7 @@ func (c *Context) listed() *listed {
 	ext := c.log.Ext()
 	return &listed{
 		id: []byte(c.id), createdMs: c.createdMs, updatedMs: c.log.UpdatedMs(), tombstoned: ext.Tombstoned,
-		pairs: appendPairs(nil, ext.Metadata), entry: c.entry,
+		messageMs: ext.MessageMs, pairs: appendPairs(nil, ext.Metadata), entry: c.entry,
 	}
 }
 
@@ -130,6 +133,7 @@ func (l *catalog) put(ordinal uint32, c *listed, word uint64) {
 	ch, i := chunks[ordinal/chunkContexts], ordinal%chunkContexts
 	ch.appendID(i, c.id)
 	ch.created[i] = c.createdMs
+	ch.message[i].Store(cmp.Or(c.messageMs, c.updatedMs))
 	// One without an entry was last changed before feeds came: any reader knows it who does not ask
 	// for all.
 	ch.entry[i].Store(max(c.entry, 1))
@@ -182,8 +186,8 @@ func (l *catalog) word(ordinal uint32) *atomic.Uint64 {
 	return &l.chunk(ordinal).changed[ordinal%chunkContexts]
 }
 
-// note takes over what a command has changed of ctx, whose Ext was old before it. An append costs a
-// store of 8 bytes. It reports whether ctx has lost a pair. Writer only.
+// note takes over what a command has changed of ctx, whose Ext was old before it. An append costs two
+// stores of 8 bytes. It reports whether ctx has lost a pair. Writer only.
 func (l *catalog) note(ctx *Context, old *Ext) (lost bool) {
 	ext := ctx.log.Ext()
 	word := l.word(ctx.ordinal)
@@ -192,6 +196,10 @@ func (l *catalog) note(ctx *Context, old *Ext) (lost bool) {
 	}
 	if next := changedWord(ctx.log.UpdatedMs(), ext.Tombstoned); next != word.Load() {
 		word.Store(next)
+	}
+	message := &l.chunk(ctx.ordinal).message[ctx.ordinal%chunkContexts]
+	if next := cmp.Or(ext.MessageMs, ctx.log.UpdatedMs()); next != message.Load() {
+		message.Store(next)
 	}
 	if ext == old || sameBytes(ext.Metadata, old.Metadata) {
 		return false

@@ -283,7 +283,7 @@ func TestOnlyANewMessageMovesTheMessageTime(t *testing.T) {
 }
 
 func TestIndexEntryHasTheMessageTime(t *testing.T) {
-	written := outline{messageMs: testTime, due: 5, pieces: []uint64{7}, listed: listed{id: []byte("c"), pairs: []uint32{9}}}
+	written := outline{due: 5, pieces: []uint64{7}, listed: listed{id: []byte("c"), messageMs: testTime, pairs: []uint32{9}}}
 	d := stateDecoder{c: &chunkReader{raw: appendStub(nil, place{sum: 1}, &written), done: true}}
 	var read outline
 	d.stub(&read)

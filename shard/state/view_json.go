@@ -51,6 +51,8 @@ func (v *View) AppendContext(dst []byte) []byte {
 	dst = appendTime(dst, v.ctx.createdMs)
 	dst = append(dst, `","updated_at":"`...)
 	dst = appendTime(dst, h.UpdatedMs)
+	dst = append(dst, `","last_message_at":"`...)
+	dst = appendTime(dst, v.MessageMs())
 	dst = append(dst, '"')
 	if !e.Edits.Empty() {
 		dst = append(dst, `,"edited":true`...)

@@ -63,7 +63,7 @@ func TestContextJSON(t *testing.T) {
 	require.Equal(t, `{"id":"support-123","status":"active","token_budget":1000000,"trigger_ratio":0.7,`+
 		`"policy":{"strategy":"last_n","config":{"limit":400}},"metadata":{"project":"support"},"metadata_version":0,`+
 		`"version":0,"last_seq":0,"archived_seq":0,"used_tokens":0,`+
-		`"created_at":"2025-01-24T12:00:00.000Z","updated_at":"2025-01-24T12:00:00.000Z"}`, string(res.View.AppendContext(nil)))
+		`"created_at":"2025-01-24T12:00:00.000Z","updated_at":"2025-01-24T12:00:00.000Z","last_message_at":"2025-01-24T12:00:00.000Z"}`, string(res.View.AppendContext(nil)))
 
 	cmd := encode(BeginAppend(nil, AppendHeader{ID: []byte("support-123")}), []tMsg{text("user", 42)})
 	StampTime(cmd, testTime)
@@ -78,7 +78,7 @@ func TestContextJSON(t *testing.T) {
 	require.Equal(t, `{"id":"support-123","status":"tombstoned","token_budget":1000000,"trigger_ratio":0.7,`+
 		`"policy":{"strategy":"last_n","config":{"limit":400}},"metadata":{"project":"support"},"metadata_version":0,`+
 		`"version":1,"last_seq":1,"archived_seq":0,"used_tokens":42,`+
-		`"created_at":"2025-01-24T12:00:00.000Z","updated_at":"2025-01-24T12:00:15.121Z"}`, string(v.AppendContext(nil)))
+		`"created_at":"2025-01-24T12:00:00.000Z","updated_at":"2025-01-24T12:00:15.121Z","last_message_at":"2025-01-24T12:00:15.120Z"}`, string(v.AppendContext(nil)))
 	require.Equal(t, `{"messages":[{"seq":1,"role":"user","parts":[{"type":"text"}],"token_count":42,"metadata":{},`+
 		`"inserted_at":"2025-01-24T12:00:15.120Z"}],"version":1}`, string(v.AppendTailEnd(v.AppendMessages([]byte(`{"messages":[`), 1, v.Last))))
 	require.Equal(t, "support-123", v.ID())

@@ -110,7 +110,7 @@ var plainID = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:-]*$`)
 var flagValues = map[string][]string{
 	"format": {"openai", "openai-strict", "responses", "anthropic", "gemini", "gemini-interactions", "bedrock", "ai-sdk", "ai-sdk-model"},
 	"output": {"text", "json"},
-	"order":  {"-updated_at", "updated_at", "-created_at", "created_at", "id", "-id"},
+	"order":  {"-last_message_at", "last_message_at", "-updated_at", "updated_at", "-created_at", "created_at", "id", "-id"},
 	"status": {"active", "tombstoned"},
 	"role":   {"user", "assistant", "system"},
 }

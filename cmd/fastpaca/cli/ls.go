@@ -35,7 +35,7 @@ func lsCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "metadata", Validator: metadata(opts.Metadata).add, Usage: "`field=value` filter on metadata; repeatable"},
 			&cli.StringFlag{Name: "status", Destination: &opts.Status, Usage: "filter by `STATUS`: active or tombstoned (soft-deleted)"},
-			&cli.StringFlag{Name: "order", Destination: &opts.Order, Value: "-updated_at", Usage: "`FIELD` to sort by: updated_at, created_at or id; a - prefix sorts in descending order"},
+			&cli.StringFlag{Name: "order", Destination: &opts.Order, Value: "-updated_at", Usage: "`FIELD` to sort by: last_message_at, updated_at, created_at or id; a - prefix sorts in descending order"},
 			&cli.IntFlag{Name: "n", Value: listPage, Validator: notNegative[int], Usage: "`COUNT` of conversations to list; 0: all"},
 		},
 		Action: action(func(ctx context.Context, c *call) error {

@@ -8,7 +8,7 @@ export const HERE = Symbol('options');
 export const argumentsOf = (id, owner) => ({
   client: {
     context: [id, HERE, HERE], conversation: [id, HERE], get: [id, owner, HERE], getOrCreate: [id, HERE, HERE], deleteContext: [id, HERE],
-    contexts: [HERE], events: [HERE], search: ['q', HERE], purgeContexts: [{ owner }, HERE], previewPurge: [{ owner }, HERE],
+    contexts: [HERE], contextsPage: [HERE], events: [HERE], search: ['q', HERE], purgeContexts: [{ owner }, HERE], previewPurge: [{ owner }, HERE],
     purgeReceipt: ['p', HERE], createToken: [HERE], revokeToken: [{ id: 't' }, HERE], cluster: [HERE], drain: ['n', HERE], undrain: ['n', HERE],
     promote: [HERE], promoteWith: [HERE], request: ['POST', '/purges', HERE], open: ['DELETE', `/contexts/${id}`, HERE],
   },

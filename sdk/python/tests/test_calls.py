@@ -176,6 +176,20 @@ class Calls(unittest.TestCase):
         self.assertEqual(len(list(self.client.contexts(prefix=root))), 2)
         self.assertEqual(len(list(self.client.contexts(prefix=root, fold=True))), 1)
 
+    def test_pages_of_an_owner_by_newest_message(self):
+        own = self.client.for_owner({"sidebar": self.chat.id})
+        ids = [f"{self.chat.id} {n}" for n in range(3)]
+        for id in ids:
+            own.context(id).append({"role": "user", "content": "Hello."}, create=True)
+            time.sleep(0.005)
+        own.context(ids[0]).patch_metadata({"title": "Saddles"})
+        first = own.contexts_page(page_size=2)
+        second = own.contexts_page(page_size=2, cursor=first["next_cursor"])
+        self.assertEqual([info["id"] for info in first["contexts"]], [ids[2], ids[1]])
+        self.assertEqual([info["id"] for info in second["contexts"]], [ids[0]])
+        self.assertIsNone(second["next_cursor"])
+        self.assertEqual([info["id"] for info in own.contexts()], ids[::-1])
+
     def test_list_and_purge_by_age(self):
         owner, prefix = {"age": self.chat.id}, self.chat.id
         self.chat.put(metadata=owner)

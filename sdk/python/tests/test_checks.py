@@ -16,7 +16,7 @@ from fastpaca._transport import Transport
 from fastpaca.agents import FastpacaSession
 
 MESSAGE = {"id": "m", "role": "user", "content": "salary"}
-FILTERS = {"contexts", "search", "events"}
+FILTERS = {"contexts", "contexts_page", "search", "events"}
 STRICT = {"purge_contexts", "preview_purge", "create_token"}
 
 

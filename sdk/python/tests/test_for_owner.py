@@ -178,6 +178,7 @@ class ForOwner(Case):
             "get": lambda client, id: client.get(id, {"id": id}).window(),
             "get_or_create": lambda client, id: client.get_or_create(id).window(),
             "contexts": lambda client, id: list(client.contexts(prefix=id)),
+            "contexts_page": lambda client, id: client.contexts_page(prefix=id),
             "search": lambda client, id: client.search("SECRET", prefix=id),
             "purge_contexts": lambda client, id: client.purge_contexts(metadata={"id": id}),
             "request": lambda client, id: client.request("GET", f"/v1/contexts/{id}"),

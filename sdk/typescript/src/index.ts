@@ -3,7 +3,7 @@ export { FastpacaClient, createClient } from './client.js';
 export { Context } from './context.js';
 export { Draft } from './draft.js';
 export { FastpacaError } from './errors.js';
-export type { AgeFilter, ContextsOptions, FeedOptions, MetadataFilter, OwnerFilter, PreviewPurgeOptions, PromoteOptions, PurgeContextsOptions, PurgeFilter, SearchOptions, TokenOptions } from './client.js';
+export type { AgeFilter, ContextsOptions, ContextsPageOptions, FeedOptions, MetadataFilter, OwnerFilter, PreviewPurgeOptions, PromoteOptions, PurgeContextsOptions, PurgeFilter, SearchOptions, TokenOptions } from './client.js';
 export type {
   AppendOptions,
   EventsOptions,

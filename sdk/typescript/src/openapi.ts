@@ -264,6 +264,11 @@ export interface components {
              * @description RFC 3339, UTC, milliseconds. Assigned once, when the write is committed.
              */
             updated_at: string;
+            /**
+             * Format: date-time
+             * @description When the context last got a new message, or else when it was created. Metadata, settings, summaries and replacements of messages do not move it. Until an upgrade from 0.12.0 is finished, it equals updated_at.
+             */
+            last_message_at: string;
             summary?: components["schemas"]["ExportedSummary"];
             /**
              * Format: date-time

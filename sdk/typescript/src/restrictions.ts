@@ -39,7 +39,7 @@ const ERASING = [...VERSIONED, ...SOFT_DELETES, 'purgeContexts', 'deleteThread',
 /** A filter selects whole conversations. The purge of one message would change what it selects for the next. */
 const FILTERED = [...SOFT_DELETES, 'purge'];
 /** These select conversations by the fields of a filter. */
-const SELECTING = [...FILTERED, 'contexts', 'search', 'purgeContexts', 'previewPurge'];
+const SELECTING = [...FILTERED, 'contexts', 'contextsPage', 'search', 'purgeContexts', 'previewPurge'];
 
 /** Fails if one of these options is passed without a value. Ignoring it would widen the call, as for a missing login. */
 export function requireValues(method: string, given: unknown, names: readonly string[]): void {

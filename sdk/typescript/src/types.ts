@@ -130,6 +130,9 @@ export type SearchResult = Schemas['SearchResult'];
 export type Promotion = Schemas['Promotion'];
 export type Token = Schemas['Token'];
 
+/** A page of a list of conversations. */
+export type ContextPage = Schemas['ContextList'];
+
 /** A page of the history, oldest message first. */
 export interface MessagePage<Message = FastpacaMessage> {
   messages: Message[];

@@ -290,6 +290,7 @@ class Client:
         return Context(run(self._core.get_or_create(id, owner=owner, **settings)))
 
     contexts = _iterating(AsyncClient.contexts)
+    contexts_page = _blocking(AsyncClient.contexts_page)
     events = _iterating(AsyncClient.events)
     search = _blocking(AsyncClient.search)
     purge_contexts = _blocking(AsyncClient.purge_contexts)

@@ -42,7 +42,16 @@ Format = Literal[
 ]
 
 #: The order of a list of contexts. A leading "-" reverses it.
-Order = Literal["updated_at", "-updated_at", "created_at", "-created_at", "id", "-id"]
+Order = Literal[
+    "last_message_at",
+    "-last_message_at",
+    "updated_at",
+    "-updated_at",
+    "created_at",
+    "-created_at",
+    "id",
+    "-id",
+]
 #: What a token allows. "view" and "send" are for browsers, the others for trusted code.
 Scope = Literal["view", "send", "read", "append", "draft", "generate"]
 #: The strategy of a policy.
@@ -112,6 +121,14 @@ class ContextInfo(_ContextInfo):
     used_tokens: int
     created_at: str
     updated_at: str
+    last_message_at: str
+
+
+class ContextPage(TypedDict):
+    """A page of a list of conversations."""
+
+    contexts: list[ContextInfo]
+    next_cursor: str | None  # None on the last page
 
 
 class _Deduplicated(TypedDict, total=False):
