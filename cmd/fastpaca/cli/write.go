@@ -120,8 +120,9 @@ func compactCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if info.LastSeq <= keep {
-				return fmt.Errorf("the conversation has %d messages, so there is nothing to summarize", info.LastSeq)
+			through, err := seqBeforeNewest(ctx, chat, keep)
+			if err != nil {
+				return err
 			}
 			text, err := c.text(1)
 			if err != nil {
@@ -131,9 +132,31 @@ func compactCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return c.printWritten(chat.Summarize(ctx, client.Summary{ThroughSeq: info.LastSeq - keep, Messages: all}, nil))
+			summary := client.Summary{ThroughSeq: through, Messages: all}
+			// The version proves that the summary is newer than any purge.
+			written, err := chat.Summarize(ctx, summary, &client.WriteOptions{IfVersion: &info.Version})
+			if errors.Is(err, client.ErrConflict) {
+				// The chat has gone on. The server accepts the summary unless it may cover a purged message.
+				written, err = chat.Summarize(ctx, summary, nil)
+			}
+			return c.printWritten(written, err)
 		}),
 	}
+}
+
+// seqBeforeNewest returns the seq of the message that precedes the newest count of the live view.
+func seqBeforeNewest(ctx context.Context, chat *client.Conversation, count int64) (int64, error) {
+	var newer int64
+	for message, err := range chat.Messages(ctx, &client.HistoryOptions{Backwards: true}) {
+		if err != nil {
+			return 0, err
+		}
+		if newer == count {
+			return message.Seq, nil
+		}
+		newer++
+	}
+	return 0, fmt.Errorf("the conversation has %d messages, so there is nothing to summarize", newer)
 }
 
 func rmCommand() *cli.Command {
