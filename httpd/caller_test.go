@@ -122,6 +122,7 @@ func TestTokenForOneConversation(t *testing.T) {
 	// A first message may make the context that the token names.
 	page = g.with(g.token(`{"contexts":["new"],"scopes":["append"]}`))
 	page.ok(201, "POST", "/v1/contexts/new/messages?create=true", one)
+	page.refused(403, "forbidden", "POST", "/v1/contexts/new/messages?log_only=1", one)
 	page.refused(403, "forbidden", "GET", "/v1/contexts/new", "")
 }
 

@@ -425,6 +425,11 @@ export interface components {
              * @description token_count of the message.
              */
             token_estimate: number;
+            /**
+             * @description With the parameter log_only: those messages have left the live view. Absent during a rolling upgrade; send a rewrite then.
+             * @constant
+             */
+            log_only?: true;
             window?: components["schemas"]["AppendedWindow"];
             /** @description With window=true: the append succeeded, but the window failed. */
             window_error?: components["schemas"]["Error"];
@@ -450,6 +455,11 @@ export interface components {
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
+            /**
+             * @description With the parameter log_only: those messages have left the live view. Absent during a rolling upgrade; send a rewrite then.
+             * @constant
+             */
+            log_only?: true;
             window?: components["schemas"]["AppendedWindow"];
             /** @description With window=true: the append succeeded, but the window failed. */
             window_error?: components["schemas"]["Error"];
