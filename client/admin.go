@@ -7,6 +7,9 @@ import (
 )
 
 // TokenRequest says what a token allows. Set either Conversations, or Owner and/or Metadata.
+//
+// With a client from [Client.ForOwner], one id in Conversations shares that conversation for reading,
+// for as long as it has the owner and Metadata.
 type TokenRequest struct {
 	Conversations []string // ids; there need not be such conversations yet
 	Metadata      any      // all conversations with these members, up to four

@@ -228,6 +228,13 @@ class ForOwner(Case):
         chat = self.store.for_owner({"org": org}).for_owner(ANN).get_or_create(uuid.uuid4())
         self.assertEqual(chat.info()["metadata"], {"org": str(org), **ANN})
 
+    def test_a_share_keeps_its_id_beside_metadata(self):
+        body = {"token": "t", "id": "i", "expires_at": "2026-01-24T12:15:15.000Z"}
+        issued = hello(body, "200 OK", "X-Fastpaca-Owner-Checked: true")
+        with Scripted(issued) as node, Client(node.address) as client:
+            client.for_owner(ANN).create_token(["only-this"], metadata={"share": "nonce"})
+        self.assertRegex(str(node.requests[0]), "only-this.*nonce")
+
     def test_a_response_without_the_confirmation_is_an_error(self):
         body = {"error": "context_not_found", "message": "SECRET", "version": 1, "messages": []}
         for status in "200 OK", "404 Not Found", "409 Conflict":

@@ -110,7 +110,7 @@ export class Checks {
     const metadata = this.filter('createToken', given);
     // The server rejects both together, but programs spread their adapter's options beside `contexts`.
     if (given.owner && given.contexts !== undefined) {
-      this.warn('createToken', 'ignores "owner" beside "contexts"; check their owner first, or leave out "contexts"');
+      this.warn('createToken', 'ignores "owner" beside "contexts"; to share one chat of an owner, call forOwner(owner).createToken({ contexts: [id] })');
       return given.metadata;
     }
     return metadata;

@@ -71,15 +71,21 @@ class Checks:
             metadata = with_owner(owner, metadata)
         return {**{f"metadata[{name}]": value for name, value in metadata.items()}, **params}
 
-    def token(self, contexts: object, owner: Fields, metadata: Fields) -> Fields:
-        """Returns the field that says which conversations a token opens."""
+    def token(self, contexts: object, owner: Fields, metadata: Fields, *, confined: bool) -> Fields:
+        """Returns the fields that say which conversations a token opens.
+
+        A client from `for_owner` is `confined`. Its token may require both an id and metadata.
+        """
         given = _given(contexts=contexts, metadata=metadata)
         if owner is not OMITTED:
             owned = with_owner(owner, given.get("metadata"))
             if "contexts" in given:
-                raise ValueError("pass contexts or owner, not both")
+                raise ValueError(
+                    "pass contexts or owner, not both; "
+                    "to share one chat, call for_owner(owner).create_token([id])"
+                )
             return {"metadata": owned}
-        if "contexts" in given and "metadata" in given:
+        if "contexts" in given and "metadata" in given and not confined:
             self._warnings.once(
                 "create_token() ignores contexts, and opens all that match metadata; pass only one"
             )
