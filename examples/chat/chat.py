@@ -1,24 +1,37 @@
 """A streaming chat back end. Start it, then open http://127.0.0.1:8000
 
-GET    /chats/ID          the newest messages
-GET    /chats/ID/events   changes, and the reply that is being written
-POST   /chats/ID          a question: {"id": ..., "text": ..., "replaces": ...}
-DELETE /chats/ID/reply    stops the reply
+GET    /chats?cursor=...      a page of the sidebar
+GET    /chats/ID              the newest messages
+GET    /chats/ID/events       changes, and the reply that is being written
+POST   /chats/ID              a question: {"id": ..., "text": ..., "replaces": ...}
+PATCH  /chats/ID              renames or pins: {"title": ..., "pinned": ...}
+DELETE /chats/ID/reply        stops the reply
+PUT    /chats/ID/ratings/SEQ  rates a reply: {"rating": "up", "down" or null}
+POST   /chats/ID/share        returns a link that only reads this chat
+DELETE /chats/ID/share        ends all such links
 """
 
 import contextlib
 import json
 import os
+import secrets
 import threading
 import time
 from collections.abc import Iterable, Iterator
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from urllib.parse import parse_qs, unquote, urlsplit
+from typing import Any
+from urllib.parse import parse_qs, unquote, urlencode, urlsplit
 
 from fastpaca import Client, Context, FastpacaError
-from fastpaca.types import Message, Window
+from fastpaca.types import ContextInfo, Message, Window
+
+PAGE_SIZE = 10
+TITLE_LENGTH = 60
+SHARE_SECONDS = 7 * 86400
+#: The store's address for the page of a share link.
+PUBLIC_STORE = os.environ.get("PUBLIC_STORE", "http://localhost:4000")
 
 store = Client()
 
@@ -79,12 +92,57 @@ def reply(chat: Context, question_id: str, window: Window) -> None:
 
 
 def history(chat: Context) -> dict[str, object]:
-    version = chat.info()["version"]  # read first, so that the events after it miss nothing
-    messages = [
-        {"id": message.get("id"), "role": message["role"], "text": message["content"]}
-        for message in chat.messages(from_seq=-50)
-    ]
-    return {"version": version, "messages": messages}
+    info = chat.info()  # read first, so that the events after its version miss nothing
+    messages = []
+    for message in chat.messages(from_seq=-50):
+        shown = {"id": message.get("id"), "role": message["role"], "text": message["content"]}
+        if message["role"] == "assistant":
+            shown["seq"] = message["seq"]
+            shown["rating"] = info["metadata"].get(f"rating:{message['seq']}")
+        messages.append(shown)
+    return {"version": info["version"], "messages": messages}
+
+
+def sidebar(mine: Client, cursor: str | None) -> dict[str, object]:
+    """Returns a page of chats by their newest message. The first page begins with the pinned."""
+    pinned = [] if cursor else list(mine.contexts(metadata={"pinned": True}))
+    page = mine.contexts_page(page_size=PAGE_SIZE, cursor=cursor)
+    others = [info for info in page["contexts"] if not info["metadata"].get("pinned")]
+    return {"chats": [row(info) for info in pinned + others], "cursor": page["next_cursor"]}
+
+
+def row(info: ContextInfo) -> dict[str, object]:
+    title = info["metadata"].get("title", info["id"])
+    return {"id": info["id"], "title": title, "pinned": bool(info["metadata"].get("pinned"))}
+
+
+def label(chat: Context, sent: dict[str, Any]) -> dict[str, object]:
+    """Renames or pins a chat. The browser can set no other field of the metadata."""
+    changes: dict[str, object] = {}
+    if "title" in sent:
+        changes["title"] = str(sent["title"])[:TITLE_LENGTH]
+    if "pinned" in sent:
+        changes["pinned"] = bool(sent["pinned"])
+    return row(chat.patch_metadata(changes))
+
+
+def rate(chat: Context, seq: int, rating: object) -> None:
+    """Stores a rating in the chat's metadata, because an edit of the reply withdraws a summary."""
+    chat.message(seq)  # fails if there is no such message
+    chat.patch_metadata({f"rating:{seq}": rating if rating in ("up", "down") else None})
+
+
+def share(mine: Client, chat: Context) -> str:
+    """Returns a link whose token works while the chat keeps its owner and its field "share"."""
+    mark = {"share": chat.info()["metadata"].get("share") or secrets.token_hex(16)}
+    issued = mine.create_token([chat.id], metadata=mark, expires_in=SHARE_SECONDS)
+    chat.patch_metadata(mark)
+    return "/shared#" + urlencode({"id": chat.id, "token": issued["token"]})
+
+
+def html(name: str) -> str:
+    text = Path(__file__).with_name(name).read_text()
+    return text.replace("PUBLIC_STORE", json.dumps(PUBLIC_STORE))
 
 
 def events(chat: Context, cursor: str | None) -> Iterator[str]:
@@ -102,22 +160,36 @@ class Handler(BaseHTTPRequestHandler):
 
     def route(self) -> None:
         url = urlsplit(self.path)
+        cursor = parse_qs(url.query).get("cursor", [None])[0]
         mine = store.for_owner(self.owner())
         match self.command, *map(unquote, url.path.split("/")[1:]):
             case "GET", "":
-                self.respond(200, "text/html", [Path(__file__).with_name("index.html").read_text()])
+                self.respond(200, "text/html", [html("index.html")])
+            case "GET", "shared":
+                self.respond(200, "text/html", [html("shared.html")])
+            case "GET", "chats":
+                self.respond_json(200, sidebar(mine, cursor))
             case "GET", "chats", id:
                 chat = mine.get(id, self.owner())  # it also fails for a soft-deleted chat
                 self.respond_json(200, history(chat))
             case "GET", "chats", id, "events":
-                cursor = parse_qs(url.query).get("cursor", [None])[0]
                 # A missing chat must fail before the stream begins.
                 chat = mine.get(id, self.owner())
                 self.respond(200, "text/event-stream", events(chat, cursor))
             case "POST", "chats", id:
-                sent = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                chat = mine.get_or_create(id)
+                sent = self.body()
+                chat = mine.get_or_create(id, metadata={"title": str(sent["text"])[:TITLE_LENGTH]})
                 ask(chat, str(sent["id"]), str(sent["text"]), sent.get("replaces"))
+                self.respond(204, "text/plain", [])
+            case "PATCH", "chats", id:
+                self.respond_json(200, label(mine.context(id), self.body()))
+            case "PUT", "chats", id, "ratings", seq if seq.isdecimal():
+                rate(mine.context(id), int(seq), self.body().get("rating"))
+                self.respond(204, "text/plain", [])
+            case "POST", "chats", id, "share":
+                self.respond_json(200, {"link": share(mine, mine.context(id))})
+            case "DELETE", "chats", id, "share":
+                mine.context(id).patch_metadata({"share": None})
                 self.respond(204, "text/plain", [])
             case "DELETE", "chats", id, "reply":
                 chat = mine.context(id)
@@ -133,7 +205,10 @@ class Handler(BaseHTTPRequestHandler):
         except FastpacaError as error:
             self.respond_json(error.status or 503, {"error": error.code})
 
-    do_GET = do_POST = do_DELETE = serve
+    do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = serve
+
+    def body(self) -> Any:
+        return json.loads(self.rfile.read(int(self.headers["Content-Length"])))
 
     def respond_json(self, status: int, value: object) -> None:
         self.respond(status, "application/json", [json.dumps(value) + "\n"])

@@ -1,4 +1,5 @@
 // The page of examples/chat: a question, a refresh during its reply, a stop, an edit and a regenerate.
+// Then its sidebar, ratings and share link.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,6 +7,7 @@ import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const busy = 120_000; // milliseconds that a step may take on a busy machine
+const key = 'a-key-of-at-least-thirty-two-bytes';
 
 async function freePort() {
   const listener = createServer().listen(0, '127.0.0.1');
@@ -16,24 +18,30 @@ async function freePort() {
 }
 
 export default async ({ server, open }) => {
-  await server.start({});
   const port = await freePort();
   const address = `http://127.0.0.1:${port}`;
-  const env = { ...process.env, FASTPACA_ADDR: server.url, PORT: String(port), PYTHONPATH: '../../sdk/python/src' };
+  await server.start({ FASTPACA_API_KEY: key, FASTPACA_TOKEN_SECRET: key.toUpperCase(), FASTPACA_ALLOWED_ORIGINS: address });
+  const store = { FASTPACA_ADDR: server.url, PUBLIC_STORE: server.url, FASTPACA_API_KEY: key };
+  const env = { ...process.env, ...store, PORT: String(port), PYTHONPATH: '../../sdk/python/src' };
   const program = spawn(process.env.PYTHON, ['-B', '../../examples/chat/chat.py'], { env, stdio: 'inherit' });
   try {
     while (!(await fetch(address).catch(() => undefined))) {
       assert.equal(program.exitCode, null, 'the example has ended');
       await sleep(100);
     }
-    await walk(await open(address), server.url);
+    const page = await open(address);
+    page.setDefaultTimeout(busy);
+    await walk(page);
+    await rate(page);
+    await useSidebar(page, address);
+    await share(page, address, open);
+    await inspect(page, server.url);
   } finally {
     program.kill();
   }
 };
 
-async function walk(page, store) {
-  page.setDefaultTimeout(busy);
+async function walk(page) {
   const replies = page.locator('#history .assistant');
   await page.getByLabel('Message').fill('Count!');
   await page.getByRole('button', { name: 'Send' }).click();
@@ -52,8 +60,72 @@ async function walk(page, store) {
   await first.waitForElementState('hidden');
   await reply.waitFor();
   assert.equal(await page.locator('#history p').count(), 2);
+}
 
+async function rate(page) {
+  const pressed = name => page.getByRole('button', { name, pressed: true });
+  await page.getByRole('button', { name: 'Good' }).click();
+  await pressed('Good').waitFor();
+  await page.getByRole('button', { name: 'Bad' }).click();
+  await pressed('Bad').waitFor();
+  await page.reload();
+  await pressed('Bad').waitFor();
+  assert.equal(await pressed('Good').count(), 0);
+}
+
+async function useSidebar(page, address) {
+  const ask = async (id, user) => {
+    const sent = { method: 'POST', headers: { Cookie: `user=${user}` }, body: JSON.stringify({ id: 'q', text: `About ${id}` }) };
+    assert.equal((await fetch(`${address}/chats/${id}`, sent)).status, 204);
+    // The reply is a message too, and decides the order.
+    while ((await (await fetch(`${address}/chats/${id}`, { headers: sent.headers })).json()).messages.length < 2) await sleep(50);
+  };
+  const ids = [...'abcdefghijk'];
+  for (const id of ids) await ask(id, 'demo');
+  await ask('secret', 'bob');
+  const newest = ids.toReversed().map(id => `About ${id}`);
+  const shows = titles => page.waitForFunction(wanted => [...document.querySelectorAll('li a')].map(a => a.text).join() === wanted, titles.join());
+  const click = (title, name) => page.getByRole('listitem').filter({ hasText: title }).getByRole('button', { name, exact: true }).click();
+  const more = page.getByRole('button', { name: 'More' });
+
+  await page.reload();
+  await shows(newest.slice(0, 10));
+  await more.click();
+  await shows([...newest, 'Count!']);
+  await more.waitFor({ state: 'hidden' });
+
+  page.once('dialog', dialog => dialog.accept('<i>Oldest</i>'));
+  await click('Count!', 'Rename');
+  await shows([...newest, '<i>Oldest</i>']);
+  await click('About a', 'Pin');
+  await shows(['About a', ...newest.slice(0, 10)]);
+  await more.click();
+  await shows(['About a', ...newest.slice(0, 10), '<i>Oldest</i>']);
+  await click('About a', 'Unpin');
+  await shows(newest.slice(0, 10)); // neither the rename nor the pin has moved a chat
+}
+
+async function share(page, address, open) {
+  await page.getByRole('button', { name: 'Share' }).click();
+  const link = address + (await page.getByRole('link', { name: 'Link to this chat' }).getAttribute('href'));
+  const visitor = await open(link);
+  visitor.setDefaultTimeout(busy);
+  await visitor.getByText('You wrote: <b>Hello</b>').waitFor();
+  const other = await open(link.replace('id=demo', 'id=a'));
+  await other.getByText('This link has ended.').waitFor({ timeout: busy });
+  assert.equal((await fetch(`${address}/chats/demo/share`, { method: 'POST', headers: { Cookie: 'user=bob' } })).status, 404);
+
+  await page.getByRole('button', { name: 'End all links' }).click();
+  await page.getByText('All links have ended.').waitFor();
+  await visitor.reload();
+  await visitor.getByText('This link has ended.').waitFor();
+}
+
+/** The rated reply still has its record. */
+async function inspect(page, store) {
   await page.goto(`${store}/#/c/demo`);
+  await page.getByLabel('API key').fill(key);
+  await page.keyboard.press('Enter');
   await page.getByRole('button', { name: /^What it saw/ }).click();
   await page.getByText('the model saw 1 message').waitFor();
 }
