@@ -29,7 +29,7 @@ test('a rating keeps the records of its reply', async () => {
   }, { tools });
   const page = new Page('rated', handle);
   for (const text of ['Hello.', 'In stock?', 'Thanks.']) await page.sendMessage({ text });
-  const { last_seq } = await client.conversation('rated').info();
+  const { last_seq, last_message_at } = await client.conversation('rated').info();
   const before = await records('rated');
   assert.deepEqual(before.map(({ usage }) => usage.input), [1, 1, 1, 1]);
 
@@ -37,6 +37,7 @@ test('a rating keeps the records of its reply', async () => {
     for (const place of [1, 3, 5]) await rate('rated', place, rating);
     assert.deepEqual(await records('rated'), before);
   }
+  assert.equal((await client.conversation('rated').info()).last_message_at, last_message_at, 'a rating does not move the chat in a list');
   // The bill of the log counts a record again unless its copy is a step.
   const copies = await read('rated', { from_seq: last_seq + 1 });
   assert.ok(copies.length >= 9 && copies.every(step => 'fastpaca_step' in step));
