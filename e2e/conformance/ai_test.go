@@ -22,7 +22,7 @@ func TestAIChat(t *testing.T) {
 		require.NoError(t, server.Start(nil))
 		node(t, dir, server.Env(), append([]string{"--test", "--test-concurrency=1", "--test-timeout=180000"}, tests...)...)
 	}
-	run(seven, script.NewServer(t), "chat.test.js", "steps.test.js", "large.test.js", "background.test.js", "unfinished.test.js", "erased.test.js", "recall.test.js")
+	run(seven, script.NewServer(t), "chat.test.js", "steps.test.js", "large.test.js", "background.test.js", "unfinished.test.js", "erased.test.js", "recall.test.js", "old-files.test.js")
 	run(dir, script.NewServer(t), "ai/steps.test.js") // it counts requests, which a cluster may make it repeat
 	run(dir, script.NewCluster(t, 3), "ai/chat.test.js", "ai/kill.test.js", "ai/erased.test.js", "ai/recall.test.js")
 }

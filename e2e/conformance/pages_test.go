@@ -71,6 +71,11 @@ func TestFrameworkPages(t *testing.T) {
 		require.NoError(t, err)
 		node(t, dir, append(script.NewCluster(t, 3).Env(), "EXAMPLE="+example), "client/sidebar.test.js")
 	})
+	t.Run("rejected files", func(t *testing.T) {
+		page, err := filepath.Abs("../../docs/openai-agents.md")
+		require.NoError(t, err)
+		node(t, dir, append(server.Env(), "PAGE="+page), "agents/old-files.test.js")
+	})
 	t.Run("ai-sdk routes", func(t *testing.T) {
 		docs, err := filepath.Abs("../../docs")
 		require.NoError(t, err)

@@ -21,7 +21,8 @@ func TestNodeSuites(t *testing.T) {
 		"langgraph/seeded.test.js", "langgraph/size.test.js", "langgraph/thread.test.js", "langgraph/purge.test.js",
 		"langgraph/budget.test.js", "agents/budget.test.js", "client/calls.test.js", "client/turn.test.js",
 		"client/formats.test.js", "released/load.test.js", "agents/window.test.js", "client/owner.test.js",
-		"agents/resent.test.js", "client/for-owner.test.js", "langgraph/fork.test.js",
+		"agents/resent.test.js", "client/for-owner.test.js", "langgraph/fork.test.js", "langgraph/old-files.test.js",
+		"ai/old-files.test.js",
 	} {
 		t.Run(file, func(t *testing.T) { t.Log(node(t, dir, append(server.Env(), "FIXTURE="+fixture), file)) })
 	}

@@ -4,6 +4,7 @@ export interface Report {
   model?: string;
   finish?: string;
   usage?: Record<string, number>;
+  files_left_out?: number;
 }
 
 type Given = Partial<Record<'model' | 'finish' | 'input' | 'cached' | 'cacheWrite' | 'output', unknown>>;

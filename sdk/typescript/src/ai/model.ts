@@ -1,5 +1,6 @@
 /** Converts the messages of a window for the model. */
 import { convertToModelMessages, type ModelMessage, type ToolSet } from 'ai';
+import { hasSignature } from '../adapters/thinking.js';
 import { splitFiles } from './files.js';
 import { isSame, toUI, type Part, type Stored } from './messages.js';
 
@@ -113,4 +114,10 @@ export function withoutMiddle(text: string, length: number, note: string): strin
   const head = text.slice(0, half).replace(/[\ud800-\udbff]$/, '');
   const tail = text.slice(text.length - half).replace(/^[\udc00-\udfff]/, '');
   return head + note + tail;
+}
+
+/** Returns a message without Claude's signed thinking. */
+export function withoutThinking(message: ModelMessage): ModelMessage {
+  if (message.role !== 'assistant' || typeof message.content === 'string') return message;
+  return { ...message, content: message.content.filter(part => part.type !== 'reasoning' || !hasSignature(part.providerOptions)) };
 }

@@ -24,6 +24,8 @@ export class ThreadErased extends FastpacaError {
 
 /** One run, on one thread. */
 export class Run {
+  /** The number of messages that the root graph had when the run began. Infinity if its checkpoint does not say. */
+  knownMessages = Infinity;
   /** That of the thread which it has read or written, if any. */
   private createdAt: string | undefined;
 
@@ -50,14 +52,16 @@ export function runOf({ configurable = {} }: RunnableConfig, contextId: string):
   return run?.contextId === contextId ? run : undefined;
 }
 
-/** Marks the config of a read, if that is the first call of a run. */
-export function beginRun(config: RunnableConfig, contextId: string): void {
+/** Marks the config of a read, if that is the first call of a run, and then returns the run. */
+export function beginRun(config: RunnableConfig, contextId: string): Run | undefined {
   // Only the config of a run has a writer. Any other config is the application's, and stays as it is.
   const writer: unknown = Reflect.get(config, 'writer');
-  if (typeof writer !== 'function') return;
+  if (typeof writer !== 'function') return undefined;
   const known = runOf(config, contextId);
   const isSubgraph = Boolean(config.configurable?.checkpoint_ns);
   // A new run may begin with the `configurable` that an earlier one has streamed.
-  if (known && (isSubgraph || known.writer === writer)) return;
-  Reflect.set(config.configurable!, RUN, new Run(contextId, writer));
+  if (known && (isSubgraph || known.writer === writer)) return undefined;
+  const run = new Run(contextId, writer);
+  Reflect.set(config.configurable!, RUN, run);
+  return run;
 }

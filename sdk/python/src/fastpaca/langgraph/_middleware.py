@@ -1,4 +1,4 @@
-"""The window hook for LangChain's create_agent. Only this module needs the package langchain."""
+"""The hooks for LangChain's create_agent. Only this module needs the package langchain."""
 
 from __future__ import annotations
 
@@ -7,8 +7,53 @@ from typing import Any
 
 from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
 
+from ._old_files import OldFiles
+
 #: A blocking read of the window.
 Read = Callable[[], list[Any]]
+Handler = Callable[[ModelRequest[Any]], ModelResponse[Any]]
+AsyncHandler = Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]]
+
+
+class OldFilesMiddleware(AgentMiddleware[Any, Any]):
+    """Calls the model, and again if it rejects the files of earlier questions.
+
+    It raises the last error. An earlier one may be about an old file, and hide that of the new one.
+    """
+
+    def __init__(self, files_of: Callable[[ModelRequest[Any]], OldFiles | None]) -> None:
+        """`files_of` returns None for a request without old files."""
+        self._files_of = files_of
+
+    def wrap_model_call(self, request: ModelRequest[Any], handler: Handler) -> ModelResponse[Any]:
+        files = self._files_of(request)
+        if files is None:
+            return handler(request)
+        while True:
+            try:
+                response = handler(request.override(messages=files.messages()))
+            except Exception as error:
+                if not files.blame(error):
+                    raise
+            else:
+                files.note_success()
+                return response
+
+    async def awrap_model_call(
+        self, request: ModelRequest[Any], handler: AsyncHandler
+    ) -> ModelResponse[Any]:
+        files = self._files_of(request)
+        if files is None:
+            return await handler(request)
+        while True:
+            try:
+                response = await handler(request.override(messages=files.messages()))
+            except Exception as error:
+                if not files.blame(error):
+                    raise
+            else:
+                files.note_success()
+                return response
 
 
 class WindowMiddleware(AgentMiddleware[Any, Any]):
@@ -18,22 +63,28 @@ class WindowMiddleware(AgentMiddleware[Any, Any]):
         self,
         prepare: Callable[[list[Any], list[Any]], Read],
         in_worker: Callable[[Read], Awaitable[list[Any]]],
+        inner: OldFilesMiddleware | None,
     ) -> None:
-        """`prepare` gets the messages of the state, and those of the request."""
+        """`prepare` gets the messages of the state, and those of the request.
+
+        `inner` is for an agent that has no such middleware of its own.
+        """
         self._prepare = prepare
         self._in_worker = in_worker
+        self._inner = inner
 
-    def wrap_model_call(
-        self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], ModelResponse[Any]]
-    ) -> ModelResponse[Any]:
+    def wrap_model_call(self, request: ModelRequest[Any], handler: Handler) -> ModelResponse[Any]:
         read = self._prepare(request.state["messages"], request.messages)
-        return handler(request.override(messages=read()))
+        request = request.override(messages=read())
+        if self._inner:
+            return self._inner.wrap_model_call(request, handler)
+        return handler(request)
 
     async def awrap_model_call(
-        self,
-        request: ModelRequest[Any],
-        handler: Callable[[ModelRequest[Any]], Awaitable[ModelResponse[Any]]],
+        self, request: ModelRequest[Any], handler: AsyncHandler
     ) -> ModelResponse[Any]:
         read = self._prepare(request.state["messages"], request.messages)
-        window = await self._in_worker(read)
-        return await handler(request.override(messages=window))
+        request = request.override(messages=await self._in_worker(read))
+        if self._inner:
+            return await self._inner.awrap_model_call(request, handler)
+        return await handler(request)

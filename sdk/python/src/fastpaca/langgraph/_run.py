@@ -10,6 +10,7 @@ that, and derives from it the configs of all writes, nodes and subgraphs. So the
 
 from __future__ import annotations
 
+import math
 import uuid
 import weakref
 
@@ -42,6 +43,8 @@ class Run:
         self.context_id = context_id
         #: That of the thread which it has read or written, if any.
         self.created_at: str | None = None
+        #: The number of messages that the root graph had when the run began, if that is known.
+        self.known_messages: float = math.inf
 
     def note_thread(self, created_at: str | None) -> None:
         """Ties the run to the first thread that it sees."""
@@ -62,17 +65,18 @@ def run_of(config: RunnableConfig, context_id: str) -> Run | None:
     return run if run and run.context_id == context_id else None
 
 
-def begin_run(config: RunnableConfig, context_id: str) -> None:
-    """Marks the config of a read, if that is the first call of a run."""
+def begin_run(config: RunnableConfig, context_id: str) -> Run | None:
+    """Marks the config of a read, if that is the first call of a run, and then returns the run."""
     given = config.get("configurable", {})
     if _RUNTIME not in given or run_of(config, context_id):
-        return
+        return None
     run = given[_KEY] = Run(context_id)
     # For a thread id that is no string, and for a `checkpoint_map`, LangGraph reads and writes with
     # a copy of the config. Its nodes then share only the metadata, which traces show.
     metadata = config.get("metadata")
     if metadata is None:
-        return
+        return run
     if metadata.get("thread_id") != given["thread_id"] or "checkpoint_map" in given:
         name = metadata[_KEY] = uuid.uuid4().hex
         _named[name] = run
+    return run

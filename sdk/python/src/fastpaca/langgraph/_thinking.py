@@ -26,12 +26,12 @@ def without_stale_thinking(
     result = []
     for at, (entry, group) in enumerate(zip(entries, groups, strict=True)):
         if is_stale(window, entry.get("seq", 0)):
-            group = [kept for one in group for kept in _without_thinking(one, at > question)]
+            group = [kept for one in group for kept in without_thinking(one, at > question)]
         result.append(group)
     return result
 
 
-def _without_thinking(message: BaseMessage, in_running_turn: bool) -> list[BaseMessage]:
+def without_thinking(message: BaseMessage, in_running_turn: bool) -> list[BaseMessage]:
     """Returns no message if it has had nothing else. Claude rejects an empty reply."""
     if not isinstance(message, AIMessage):
         return [message]

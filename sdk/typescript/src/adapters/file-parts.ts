@@ -1,0 +1,102 @@
+/** Finds and replaces the files in the messages of the AI SDK and of LangChain. */
+import { stringify } from '../json.js';
+import { sha256 } from './common.js';
+
+/** What the model reads in the place of a file. The gateway has the same note. */
+export const FILE_NOTE = '[a file that is no longer available]';
+
+const FILE_TYPE = /^(input_)?(image|audio|video|file|document|media|text-plain|container_upload)([-_]file)?([-_](url|data|id|reference))?$/;
+const TYPE_FIELD = /^(media|mime)_?type$/i;
+const NAME_FIELD = /(url|uri|id|name|^data|^image|^reference)$/i;
+/** These may have a cache breakpoint, which moves from call to call. */
+const OPTION_FIELDS = ['providerOptions', 'cache_control'];
+const DATA_URL = /^data:([^,;]*)[^,]*,/;
+/** A longer value is the file itself. */
+const MAX_NAME_LENGTH = 8192;
+/** The depth of a part's deepest field, as in `data.reference.openai`. */
+const MAX_FIELD_DEPTH = 3;
+const DIGEST_LENGTH = 16;
+
+export type ContentPart = Record<string, any> & { type: string };
+
+export interface HasContent {
+  content: unknown;
+}
+
+/** What an error may quote of a file. */
+export interface FileLabels {
+  /** Its URL, its id and its name. */
+  names: string[];
+  mediaType?: string;
+}
+
+export function isFile(part: ContentPart): boolean {
+  return FILE_TYPE.test(part.type);
+}
+
+export function isNote(part: ContentPart): boolean {
+  return part.text === FILE_NOTE;
+}
+
+/** Returns a note with the cache breakpoint of its file. */
+export function noteFor(file: ContentPart): ContentPart {
+  const options = Object.entries(file).filter(([field]) => OPTION_FIELDS.includes(field));
+  return { type: 'text', text: FILE_NOTE, ...Object.fromEntries(options) };
+}
+
+/** Returns the parts of messages. A tool's result counts as the parts that it has. */
+export function partsIn(messages: readonly HasContent[]): ContentPart[] {
+  return messages.flatMap(({ content }) => listOf(content).flatMap(part => listOf(resultPartsOf(part) ?? [part])));
+}
+
+/** Returns a message with other parts. It is a copy of the same class, unless all parts have stayed. */
+export function mapParts<M extends HasContent>(message: M, replace: (part: ContentPart) => ContentPart): M {
+  if (partsIn([message]).every(part => replace(part) === part)) return message;
+  const content = (message.content as ContentPart[]).map(part => {
+    const inner = resultPartsOf(part)?.map(replace);
+    if (!inner) return replace(part);
+    return part.output ? { ...part, output: { ...part.output, value: inner } } : { ...part, content: inner };
+  });
+  return Object.assign(Object.create(Object.getPrototypeOf(message)), message, { content });
+}
+
+function listOf(content: unknown): ContentPart[] {
+  return Array.isArray(content) ? content.filter(part => part?.type) : [];
+}
+
+/** Returns the parts of a result that is a part itself, as in the AI SDK and in Claude's own blocks. */
+function resultPartsOf(part: ContentPart): ContentPart[] | undefined {
+  const { type, output, content } = Object(part);
+  if (type === 'tool-result' && output?.type === 'content') return output.value;
+  return type === 'tool_result' && Array.isArray(content) ? content : undefined;
+}
+
+/** Identifies a file without keeping its content. */
+export async function digestOf(file: ContentPart): Promise<string> {
+  const fields = Object.entries(file).filter(([field]) => !OPTION_FIELDS.includes(field));
+  return (await sha256(stringify(fields))).slice(0, DIGEST_LENGTH);
+}
+
+export function labelsOf(file: ContentPart): FileLabels {
+  const labels: FileLabels = { names: [] };
+  for (const [field, text] of textsIn(file, MAX_FIELD_DEPTH)) {
+    const dataUrl = DATA_URL.exec(text);
+    // A plain word, such as the name "image", occurs in any error.
+    const isName = NAME_FIELD.test(field) && text.length <= MAX_NAME_LENGTH && /[^a-z]/i.test(text);
+    if (dataUrl) labels.mediaType = dataUrl[1].toLowerCase();
+    else if (TYPE_FIELD.test(field)) labels.mediaType ??= text.toLowerCase();
+    else if (isName) labels.names.push(text);
+  }
+  return labels;
+}
+
+/** Returns the strings and URLs in an object, each with the name of its field. */
+function textsIn(object: object, depth: number): [field: string, text: string][] {
+  return Object.entries(object).flatMap(([field, value]): [string, string][] => {
+    if (typeof value === 'string' || value instanceof URL) return [[field, String(value)]];
+    const isBytes = ArrayBuffer.isView(value) || Array.isArray(value);
+    if (typeof value !== 'object' || value === null || isBytes || depth === 1) return [];
+    // The fields of a reference are the names of providers.
+    return textsIn(value, depth - 1).map(([inner, text]) => [field === 'reference' ? field : inner, text]);
+  });
+}
