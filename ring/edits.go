@@ -215,16 +215,40 @@ func (e *Edits) Back(place, n uint64) uint64 {
 	if e == nil {
 		return place + 1 - min(place, n)
 	}
-	for place = e.Down(place); place > 0; {
-		from, to := e.runBack(place, 1)
-		side := to + 1 - from
-		if side >= n {
-			return place + 1 - n
-		}
-		n -= side
-		place = e.Down(place - side)
+	place = e.Down(place)
+	if place == 0 || n > place {
+		return 1
 	}
-	return 1
+	// It walks the ranges and the moves without searching, since a thread of a graph has thousands.
+	_, i, inRange := e.away(place)
+	moves := e.Moved[:e.moved(place+1)]
+	if !inRange {
+		i = min(i, len(e.Away)+1) - 1
+	}
+	for ; ; i-- {
+		var r Range
+		if i >= 0 {
+			r = e.Range(i)
+		}
+		if place > r.To {
+			side := place - r.To
+			if side >= n {
+				return place + 1 - n
+			}
+			n -= side
+		}
+		if r.To == 0 {
+			return 1
+		}
+		for len(moves) > 0 && moves[len(moves)-1].Place >= r.From {
+			if n <= 1 {
+				return moves[len(moves)-1].Place + 1 - n
+			}
+			n--
+			moves = moves[:len(moves)-1]
+		}
+		place = r.From - 1
+	}
 }
 
 // Count returns how many messages stand at the places from .. to.
@@ -444,6 +468,25 @@ func (e *Edits) Standing(seqs []Range) (list []uint64) {
 		}
 	}
 	return list
+}
+
+// Trim returns r without the messages at its ends that are not in the live view. ok is false if it has no other.
+func (e *Edits) Trim(r Range) (_ Range, ok bool) {
+	if away, _, in := e.away(r.From); in {
+		i, _ := e.moveOf(r.From)
+		r.From = away.To + 1
+		if i < len(e.bySeq) {
+			r.From = min(r.From, e.bySeq[i].Seq)
+		}
+	}
+	if away, _, in := e.away(r.To); in {
+		i, _ := e.moveOf(r.To + 1)
+		r.To = away.From - 1
+		if i > 0 {
+			r.To = max(r.To, e.bySeq[i-1].Seq)
+		}
+	}
+	return r, r.From <= r.To
 }
 
 // Gone returns the messages that are not in the live view.

@@ -10,7 +10,7 @@ import (
 // A history without edits has nil, which every method must treat as empty.
 func TestNilEditsAreEmpty(t *testing.T) {
 	null, empty := reflect.ValueOf((*Edits)(nil)), reflect.ValueOf(&Edits{})
-	examples := []any{uint64(3), 0, []Range{{From: 2, To: 4}}, &Edits{}}
+	examples := []any{uint64(3), 0, Range{From: 2, To: 4}, []Range{{From: 2, To: 4}}, &Edits{}}
 	for i := range null.NumMethod() {
 		method := null.Type().Method(i)
 		var args []reflect.Value

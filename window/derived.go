@@ -34,6 +34,8 @@ type derived struct {
 
 	absent    []selector.Absent // why the other messages are missing
 	explained bool              // absent is filled
+	// onlyForRecord says that absent need not list the edited messages, which may be thousands.
+	onlyForRecord bool
 
 	claimed bool // the messages are those of a claim
 	cut     bool // the ceiling or the policy "budget" has left messages out
@@ -51,7 +53,7 @@ func (d *derived) reset() {
 	d.from = candidates{}
 	d.afterGap = nil
 	d.claimed, d.cut, d.slides = false, false, false
-	d.absent, d.explained = nil, false
+	d.absent, d.explained, d.onlyForRecord = nil, false, false
 	d.live.reset()
 	d.s.Use(selector.Options{})
 	d.s.Reset()

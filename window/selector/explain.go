@@ -29,8 +29,9 @@ type Absent struct {
 
 // Explain returns the messages of the log that are not among those served, a part of the window w.
 // Compactions have replaced the messages summarized, which ascend. It costs as much as the whole
-// window and all edits. s is working memory.
-func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summarized []ring.Range, s *Selection) (out []Absent) {
+// window and, with listEdited, all edits. Without that, a range may span messages that are not in the
+// live view. s is working memory.
+func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summarized []ring.Range, listEdited bool, s *Selection) (out []Absent) {
 	last := t.Newest()
 	if last == 0 {
 		return nil
@@ -42,7 +43,13 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 	take := func(why Absence, list []ring.Range) {
 		left := ring.Without(rest, list)
 		for _, r := range ring.Without(rest, left) {
-			out = append(out, Absent{r, why})
+			hasLive := true
+			if !listEdited {
+				r, hasLive = w.Edits.Trim(r)
+			}
+			if hasLive {
+				out = append(out, Absent{r, why})
+			}
 		}
 		rest = left
 	}
@@ -59,7 +66,9 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 		incomplete = append(incomplete, ring.Range{From: seq, To: seq})
 	}
 	take(Incomplete, ring.Union(incomplete, nil))
-	take(Edited, w.Edits.Gone())
+	if listEdited {
+		take(Edited, w.Edits.Gone())
+	}
 	take(Summarized, summarized)
 	if o.Unlimited {
 		take(OverBudget, rest)
