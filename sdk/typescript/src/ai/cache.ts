@@ -2,9 +2,9 @@
  * Wraps the model of a step, so that recall keeps the prompt cache. Unlike `prepareStep`, a model sees
  * the whole call, with the application's breakpoints on its instructions, tools and options.
  */
-import * as ai from 'ai';
 import type { LanguageModel } from 'ai';
 import { withBreakpoints, type ModelCall } from './breakpoints.js';
+import { resolveModel } from './old-files.js';
 
 /** The statuses with which providers and proxies reject a field. */
 const REJECTIONS: unknown[] = [400, 422];
@@ -15,12 +15,9 @@ const REJECTED =
 
 /** Returns a model that adds the breakpoints to each call. */
 export function keepingCache(given: LanguageModel, warn: (text: string) => void): LanguageModel {
-  if (typeof given === 'string') {
-    // The application's prepareStep may return a name. Early releases of version 5 do not export the gateway.
-    const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? Reflect.get(ai, 'gateway');
-    return provider ? keepingCache(provider.languageModel(given), warn) : given;
-  }
-  const model = given;
+  const resolved = resolveModel(given); // the application's prepareStep may return a name
+  if (!resolved) return given;
+  const model = resolved;
 
   async function send(method: 'doStream' | 'doGenerate', call: ModelCall): Promise<unknown> {
     const marked = withBreakpoints(call, model.modelId, warn);
