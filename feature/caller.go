@@ -26,6 +26,8 @@ type Caller struct {
 	Charge func(requests int)
 	// MaxNewBytes bounds the new messages of a turn. On a small node, its request may be larger.
 	MaxNewBytes int
+	// MaxWriteBytes is the size of the largest write that this node accepts.
+	MaxWriteBytes int
 	// ModelCall is filled by the handler of a route that Generates.
 	ModelCall ModelCall
 }

@@ -18,7 +18,7 @@ func TestModelBodyLimit(t *testing.T) {
 	for _, c := range []struct{ memory, maxBody, want, turn, room int }{
 		{0, 8, 64, 64, 768}, {1024, 8, 64, 64, 115}, {512, 8, 44, 32, 57}, {256, 8, 22, 16, 32}, {256, 1, 8, 8, 28}, {256, 16, 128, 128, 96},
 	} {
-		s := Server{cfg: Config{MaxBodyBytes: c.maxBody << 20, Memory: quota.Plan{Total: int64(c.memory) << 20}}}
+		s := Server{cfg: Config{ModelBodyBytes: c.maxBody * ModelBodyFactor << 20, Memory: quota.Plan{Total: int64(c.memory) << 20}}}
 		require.Equal(t, c.want<<20, s.modelBodyLimit(), "%+v", c)
 		require.Equal(t, c.turn<<20, s.turnLimit(), "%+v", c)
 		require.EqualValues(t, c.room, s.roomSize()>>20, "%+v", c)

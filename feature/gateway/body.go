@@ -20,10 +20,7 @@ func (x *exchange) prepare() [][]byte {
 		t.want.FreeCopies()
 		fields, t.partsLeftOut = x.inLessDetail(fields)
 	}
-	if t.withoutFiles && t.want.Fit != turn.CutNothing {
-		t.want.FreeCopies()
-		fields, t.filesLeftOut = withoutOlderFiles(fields, r.list, t.input)
-	}
+	fields = t.withoutRejectedFiles(fields, r.list)
 	list := messageList{json: fields.Get(r.list)}
 	fields = x.placeMarks(fields, &list)
 	if t.Reads != turn.WholeRequest {

@@ -59,6 +59,12 @@ type capacity struct {
 	conceded    time.Time
 	// suspectsExtras says that the newest turn has needed more concessions than those.
 	suspectsExtras bool
+	// suspectsRoles says that the newest turn has needed a guessedRoles.
+	suspectsRoles bool
+	// files are those that it has rejected, or nil. suspectsFiles says that the newest turn has succeeded
+	// only without its older ones, after an error that did not speak of files.
+	files         *rejectedFiles
+	suspectsFiles bool
 }
 
 // lowestLimit returns the lower of the two limits, or 0 if neither is known.

@@ -132,7 +132,7 @@ func TestGatewayDeliversAReplyThatIsTooLargeForOneWrite(t *testing.T) {
 	}
 	suite.Sequential(t)
 	withGateway(t, nil, func(t *testing.T, g *rig) {
-		for id, c := range map[string]struct{ items, bytes, stored int }{"large": {3, 3 << 20, 4}, "many": {1200, 1, 1201}, "one": {1, 9 << 20, 1}} {
+		for id, c := range map[string]struct{ items, bytes, stored int }{"large": {3, 3 << 20, 4}, "many": {1200, 1, 1201}, "one": {1, 17 << 20, 1}} {
 			g.Intercept(func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 				item := `{"type":"image_generation_call","result":"` + strings.Repeat("A", c.bytes) + `"}`
 				fmt.Fprintf(w, `{"status":"completed","output":[%s]}`, strings.Repeat(","+item, c.items)[1:])

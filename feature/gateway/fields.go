@@ -130,7 +130,8 @@ func (x *exchange) dropNamedFields() (changed bool, err error) {
 		}
 		role := m.Text("role")
 		hasOtherRole := role != "" && !slices.Contains(definedRoles[protocol], role)
-		hasNamedRole := hasOtherRole && (blame.names("role") || blame.names(role))
+		// In an error about signed thinking, Claude says "system" of the prompt.
+		hasNamedRole := hasOtherRole && (blame.names("role") || blame.names(role) && !blame.names("thinking"))
 		// Such a message may be sent whole only for the sake of a field that is now removed.
 		isInPromptsPlace := hasOtherRole && role == "system"
 		isEmpty := role == "user" && jsonscan.IsEmpty(m.Get("content"))

@@ -52,9 +52,9 @@ func TestTurnThatIsTooLargeForOneWrite(t *testing.T) {
 }
 
 func TestMessagesThatFitOneWrite(t *testing.T) {
-	large := make([]byte, maxWriteBytes+1)
-	half := large[:maxWriteBytes/2]
-	assert.Equal(t, 2, countFitting([][]byte{half, half}))
-	assert.Equal(t, 2, countFitting([][]byte{half, half, large[:1]}))
-	assert.Equal(t, 1, countFitting([][]byte{large, half}))
+	large := make([]byte, leastWriteBytes+1)
+	half := large[:leastWriteBytes/2]
+	assert.Equal(t, 2, countFitting([][]byte{half, half}, leastWriteBytes))
+	assert.Equal(t, 2, countFitting([][]byte{half, half, large[:1]}, leastWriteBytes))
+	assert.Equal(t, 1, countFitting([][]byte{large, half}, leastWriteBytes))
 }

@@ -141,7 +141,7 @@ func TestGatewayReportsLostContext(t *testing.T) {
 			g.OK("POST", path, doc{"model": "m", listField(path): []doc{image}}, "X-Fastpaca-Context", id)
 			calls := g.reject(503, "down", containing("#q1"))
 			require.Equal(g.T, 503, g.Do("POST", path, conversation(path, nil, "a"), "X-Fastpaca-Context", id).Status)
-			require.Equal(g.T, 2, *calls)
+			require.Equal(g.T, 1, *calls)
 			g.reject(500, "no images", containing("/old"))
 			g.ask(path, id, "auto", nil, "a")
 			require.Len(g.T, g.read(), 7)

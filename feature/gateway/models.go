@@ -38,10 +38,14 @@ func (m *models) get(key modelKey, listed uint64) capacity {
 			accepted: model.accepted, suspected: model.suspected, longestReply: model.longestReply,
 			suspectsAltered: model.suspectsAltered, suspectsExtras: model.suspectsExtras,
 			concessions: model.concessions, conceded: model.conceded,
+			suspectsRoles: model.suspectsRoles, files: model.files, suspectsFiles: model.suspectsFiles,
 		}
 	}
 	if time.Since(model.conceded) > limitLife {
 		model.concessions = concessions{}
+	}
+	if model.files != nil && time.Since(model.files.since) > rejectedFileLife {
+		model.files = nil
 	}
 	model.listed = listed
 	return model

@@ -16,6 +16,10 @@ func TestRetryKeepsTheFilesOfTheNewestQuestion(t *testing.T) {
 	reply := []byte(`{"role":"assistant","content":"Nice"}`)
 	call := []byte(`{"role":"assistant","tool_calls":[{"id":"c1","type":"function","function":{"name":"look","arguments":"{}"}}]}`)
 	result := []byte(`{"role":"tool","tool_call_id":"c1","content":[{"type":"image_url","image_url":{"url":"photo-result"}}]}`)
+	plainResult := []byte(`{"role":"tool","tool_call_id":"c1","content":"See."}`)
+	screen := func(name string) []byte {
+		return []byte(`{"type":"computer_call_output","call_id":"c1","output":{"type":"computer_screenshot","file_id":"photo-` + name + `"}}`)
+	}
 	cases := []struct {
 		name   string
 		list   [][]byte
@@ -24,14 +28,17 @@ func TestRetryKeepsTheFilesOfTheNewestQuestion(t *testing.T) {
 	}{
 		{"question", [][]byte{photo("old"), reply, photo("new")}, 1, []string{"photo-new"}},
 		{"tool loop", [][]byte{photo("old"), reply, photo("new"), call, result}, 1, []string{"photo-new", "photo-result"}},
+		{"files after a result", [][]byte{photo("old"), reply, photo("new"), call, plainResult, photo("result")}, 2, []string{"photo-new", "photo-result"}},
+		{"screenshots", [][]byte{photo("new"), call, screen("old"), call, screen("result")}, 1, []string{"photo-new", "photo-result"}},
 		{"prefill", [][]byte{photo("old"), reply, photo("new"), reply}, 2, []string{"photo-new"}},
 		{"earlier loop", [][]byte{photo("old"), call, result, reply, photo("new")}, 1, []string{"photo-new"}},
 		{"question without a reply", [][]byte{photo("old"), photo("new")}, 1, []string{"photo-new"}},
 	}
 	for _, c := range cases {
-		fields := jsonscan.Fields{{"messages", jsonscan.AppendList(nil, c.list)}}
-		fields, count := withoutOlderFiles(fields, "messages", c.list[len(c.list)-c.inputs:])
+		x := pendingTurn{input: c.list[len(c.list)-c.inputs:]}
+		x.files.dropsAll = true
+		fields := x.withoutRejectedFiles(jsonscan.Fields{{"messages", jsonscan.AppendList(nil, c.list)}}, "messages")
 		require.Equal(t, c.kept, regexp.MustCompile(`photo-\w+`).FindAllString(string(fields.Encode()), -1), c.name)
-		require.Equal(t, countFiles(c.list)-len(c.kept), count, c.name)
+		require.Equal(t, len(listFiles(c.list))-len(c.kept), x.filesLeftOut, c.name)
 	}
 }

@@ -68,7 +68,7 @@ func TestGatewayStoresTheTextBesideAFileThatIsTooLarge(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		g.each("scan", func(g *rig, path, id string) {
 			text := doc{"type": map[bool]string{true: "input_text", false: "text"}[path == responses], "text": "My scan: "}
-			question := doc{"role": "user", "content": []doc{text, imagePart(path, "data:image/png;base64,"+strings.Repeat("A", 9<<20))}}
+			question := doc{"role": "user", "content": []doc{text, imagePart(path, "data:image/png;base64,"+strings.Repeat("A", 17<<20))}}
 			g.OK("POST", path, doc{"model": "m", listField(path): []doc{question}}, "X-Fastpaca-Context", id)
 			require.Equal(g.T, "My scan: [a file that is no longer available]", g.logged(id, "")[0])
 		})

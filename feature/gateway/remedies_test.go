@@ -35,13 +35,13 @@ func TestPassingFaultCostsNoOmittedMessage(t *testing.T) {
 	})
 }
 
-func TestOutageIsNotRetriedMoreThanOnce(t *testing.T) {
+func TestOutageIsNotRetried(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		photo := doc{"role": "user", "content": []doc{imagePart(chat, "https://files.example/a.png")}}
 		g.OK("POST", contextPath("c")+"/messages?create=true", doc{"messages": []doc{photo, assistant("A")}})
 		calls := g.reject(http.StatusInternalServerError, "down", func(string) bool { return true })
 		assert.Equal(t, http.StatusInternalServerError, g.try(chat, "c", nil, "b").Status)
-		assert.Equal(t, 2, *calls, "one with the photo, and one without")
+		assert.Equal(t, 1, *calls)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -159,6 +160,7 @@ func TestGatewayRetries(t *testing.T) {
 				require.Equal(g.T, c.status, show("https://files.invalid/old").Status, "a question does not lose its own file")
 
 				g.Intercept(nil)
+				time.Sleep(16 * time.Minute) // the rejection is forgotten
 				g.ask(path, id, "append", nil, filler(5000))
 				require.Contains(g.T, g.body(), "/old", "the limit is as it was")
 			})

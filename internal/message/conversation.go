@@ -27,6 +27,8 @@ type conversation struct {
 	compacted *stored
 	approvals []approvalPart
 	origins   []origin // of the whole window
+	// oversized are the images of a gateway turn that exceed a limit by themselves.
+	oversized []attachment
 
 	// late is the place of a turn whose calls may still get results: the user went on, but the
 	// model did not. It counts from the end of the turns, and is -1 if there is none.
@@ -130,6 +132,7 @@ func (c *conversation) read(json []byte) error {
 	from.shape, from.role, from.item = m.Shape, m.Role, m.Item
 	from.begins = m.IsQuestion()
 	from.fits = c.to.fits(m)
+	from.mayKeepRole = c.mayKeepRole(from)
 	from.native = from.fits || c.to.native != nil && c.to.native(m)
 	c.room = from.takeFields(c.room, m, c.to)
 	if !hasSeq(json) {
@@ -182,6 +185,9 @@ func (c *conversation) arrange() {
 	}
 	c.holdRunningCalls()
 	c.finish()
+	if c.to.keepsSystemRole {
+		c.convertMisplacedSystem()
+	}
 	if c.to.gateway {
 		c.repairSeams()
 	}
@@ -295,14 +301,21 @@ func (c *conversation) addSystem(from *stored) {
 	case !c.begun:
 		c.system = append(c.system, t.pieces...)
 	default:
-		for _, p := range t.pieces {
-			if p.Kind == KindText {
-				p.Text, p.Raw = joined([][]byte{quoted("<system>"), p.Text, quoted("</system>")}, ""), nil
-			}
+		if !from.mayKeepRole {
+			t.quoteAsUser()
 		}
-		t.role = RoleUser
 		c.turns, c.step = append(c.turns, t), nil
 	}
+}
+
+// quoteAsUser makes a system message the user's, with its texts in tags.
+func (t *turn) quoteAsUser() {
+	for _, p := range t.pieces {
+		if p.Kind == KindText {
+			p.Text, p.Raw = joined([][]byte{quoted("<system>"), p.Text, quoted("</system>")}, ""), nil
+		}
+	}
+	t.role = RoleUser
 }
 
 // say appends a piece of the assistant's. Consecutive messages become one turn, unless one of them

@@ -1,5 +1,7 @@
 package message
 
+import "slices"
+
 // limits are what a provider accepts in one request, by its documentation. 0 is no limit.
 type limits struct {
 	bytes             int // of the request
@@ -72,17 +74,18 @@ func (s *stored) attachments() (all []attachment) {
 // rebuild makes sure that the file's piece is encoded anew, and not copied from the stored message.
 func (a attachment) rebuild() { a.owner.Raw, a.owner.from.fits = nil, false }
 
-// blankScreen is a PNG of one pixel.
-const blankScreen = "data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg=="
+// BlankScreen is a PNG of one pixel.
+const BlankScreen = "data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg=="
 
 // replace puts a note in the place of the file.
 func (a attachment) replace(to *format, why Reason, note string) {
 	a.owner.from.lose(a.owner.part, why)
+	a.owner.from.filesLeftOut++
 	if !a.owner.blanked {
 		raw := a.owner.raw(to.shape)
 		a.rebuild()
 		if hasType(raw, "computer_call_output") { // its output must be an image
-			a.owner.Raw = with(raw, "output", jsonObject("type", "computer_screenshot", "image_url", blankScreen))
+			a.owner.Raw = with(raw, "output", jsonObject("type", "computer_screenshot", "image_url", BlankScreen))
 			a.owner.blanked = true
 		}
 	}
@@ -111,15 +114,21 @@ func (c *conversation) checkFiles(from *stored) {
 		}
 		count, side := f.count()
 		size := len(f.Data) - len(`""`)
+		isOversized := count.images > 0 && (l.imageBytes > 0 && size > l.imageBytes || l.imageSide > 0 && side > l.imageSide)
 		switch {
 		case size == 0: // an upload that has failed
 			a.replace(c.to, NotConverted, "an empty file")
 		case !verbatim && c.to.part(&Piece{Kind: KindMedia, Media: f.sample()}) == nil:
 			if a.file != a.owner { // a message gets a note only if it has nothing else
 				a.replace(c.to, NotConverted, cannotShow)
+			} else {
+				from.filesLeftOut++
 			}
-		case count.images > 0 && (l.imageBytes > 0 && size > l.imageBytes || l.imageSide > 0 && side > l.imageSide):
-			a.replace(c.to, OverLimit, "an image that is too large for the model")
+		case isOversized && c.to.gateway: // it stays if no reply follows, which only the whole window shows
+			c.oversized = append(c.oversized, a)
+			c.contextual = true
+		case isOversized:
+			a.replace(c.to, OverLimit, oversizedNote)
 		case count.documents > 0 && l.documentBytes > 0 && size > l.documentBytes && f.kind() != "application/pdf":
 			a.replace(c.to, OverLimit, "a document that is too large for the model")
 		default:
@@ -130,6 +139,60 @@ func (c *conversation) checkFiles(from *stored) {
 			from.files.add(count, 1)
 		}
 	}
+}
+
+// countFilesLeftOut returns Result.FilesLeftOut. A plan keeps no count, so a window with such a file is rendered as a whole.
+func (c *conversation) countFilesLeftOut() (n int) {
+	for _, from := range c.stored {
+		n += int(from.filesLeftOut)
+	}
+	c.contextual = c.contextual || n > 0
+	return n
+}
+
+// oversizedNote stands for an image that exceeds a limit by itself.
+const oversizedNote = "an image that is too large for the model"
+
+// replaceOversized replaces c.oversized, except for those that the provider judges.
+func (c *conversation) replaceOversized() {
+	if len(c.oversized) == 0 {
+		return
+	}
+	judged := c.judgedByProvider()
+	for _, a := range c.oversized {
+		if !judged(a.owner.from) {
+			a.replace(c.to, OverLimit, oversizedNote)
+		}
+	}
+}
+
+// judgedByProvider returns a test for the messages whose files are sent whatever our limits say: those that a
+// gateway turn asks about. A note would give the user a reply about a file that the model has not seen.
+func (c *conversation) judgedByProvider() func(*stored) bool {
+	if !c.to.gateway {
+		return func(*stored) bool { return false }
+	}
+	isReply := func(s *stored) bool { return s.role == RoleAssistant }
+	end := len(c.stored)
+	for end > 0 && isReply(c.stored[end-1]) { // a prefill
+		end--
+	}
+	first, question := end, -1
+	for ; first > 0 && !isReply(c.stored[first-1]) && !c.stored[first-1].calls(); first-- {
+		if question < 0 && c.stored[first-1].begins {
+			question = first - 1
+		}
+	}
+	// The question of a regeneration is stored already. Other stored messages are older, even without a reply.
+	return func(s *stored) bool {
+		at := s.index - c.first
+		return at >= first && (s.isNew || at == question)
+	}
+}
+
+// calls reports whether the message has a tool call. In Responses, such an item has no role.
+func (s *stored) calls() bool {
+	return slices.ContainsFunc(s.pieces, func(p Piece) bool { return p.Kind == KindCall })
 }
 
 // keptFiles are the files of a window so far.
@@ -187,10 +250,11 @@ func (c *conversation) limitFiles(keepThinking bool) {
 		n    fileCount
 		size int
 	)
+	judged := c.judgedByProvider()
 	for i, from := range c.stored {
 		older := len(kept.all)
 		for _, a := range from.attachments() {
-			if a.file.counted.all > 0 {
+			if a.file.counted.all > 0 && !judged(from) {
 				kept.add(a)
 			}
 		}

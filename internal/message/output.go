@@ -190,7 +190,7 @@ func (m *Message) AppendWithOutputs(dst []byte, replace func(i int) []byte) []by
 			continue
 		}
 		if slot.screen {
-			text = []byte(blankScreen)
+			text = []byte(BlankScreen)
 		}
 		if !slot.files.None() && slot.files.From < slot.at.From {
 			put(slot.files, "[]")

@@ -46,7 +46,7 @@ type Piece struct {
 	done  *Piece  // the result of a call
 	id    []byte  // of a call, in the answer
 	bare  bool    // a call without the id that its format wants
-	// blanked marks a computer's result whose screen was replaced by blankScreen.
+	// blanked marks a computer's result whose screen was replaced by BlankScreen.
 	blanked bool
 
 	ties   Ties

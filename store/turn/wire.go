@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/buffers"
@@ -92,11 +93,17 @@ func (w *Window) AppendTo(dst []byte) []byte {
 		Adds: w.Reads == AlteredWindow, Own: w.Reads.IsRequest(), AsSent: w.Reads == WholeRequest,
 		KnowsEstimator: true,
 	})
+	inHead := len(dst) + len("{")
 	dst = append(append(dst, head...), '\n')
 	if w.selected == nil {
 		return dst
 	}
-	return w.selected.AppendMessages(dst)
+	dst = w.selected.AppendMessages(dst)
+	// Only the rendering shows this count, and few windows have to be moved for it.
+	if files := w.selected.FilesLeftOut(); files > 0 {
+		dst = slices.Insert(dst, inHead, fmt.Appendf(nil, `"UnfitFiles":%d,`, files)...)
+	}
+	return dst
 }
 
 // Size returns about the bytes of the Fields. Rendered messages are mostly smaller than stored ones.

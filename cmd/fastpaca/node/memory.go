@@ -1,9 +1,14 @@
 package node
 
 import (
+	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/quota"
 )
+
+// largestBodyMemory is the memory from which a node accepts httpd.LargestBodyBytes by default. A burst of such
+// files, with the copies that their turns and snapshots make, can kill a node of 1 GiB.
+const largestBodyMemory = 3_000_000_000
 
 // planMemory fits the settings that the operator has not set to a node with total bytes of memory,
 // 0 if that is unknown. Call it once.
@@ -11,6 +16,10 @@ func (s *settings) planMemory(total int64) {
 	s.memory.Total = total
 	s.memory.NeverEvicts = s.parkAfter == 0
 	s.archive.s3.Memory = s.memory
+	isKnown := s.memory.Process() > 0
+	if !s.maxBodySet && isKnown && s.memory.Process() < largestBodyMemory {
+		s.maxBodyBytes = httpd.DefaultMaxBodyBytes
+	}
 	if !s.inflightSet {
 		s.inflightBytes = s.memory.Queue(s.inflightBytes, int64(s.maxBodyBytes+commandSlack))
 	}
@@ -18,6 +27,15 @@ func (s *settings) planMemory(total int64) {
 		// The log shrinks by whole segments.
 		s.walSoftBytes = s.memory.Queue(s.walSoftBytes, s.segmentBytes)
 	}
+}
+
+// modelBodyBytes returns httpd.Config.ModelBodyBytes. A turn holds several copies of its request, so the
+// limit follows that of other bodies only if the operator has chosen it.
+func (s *settings) modelBodyBytes() int {
+	if s.maxBodySet {
+		return s.maxBodyBytes * httpd.ModelBodyFactor
+	}
+	return httpd.DefaultMaxBodyBytes * httpd.ModelBodyFactor
 }
 
 // warnLowMemory logs a warning if the node has less memory than it needs.

@@ -53,7 +53,28 @@ func TestMemoryPlan(t *testing.T) {
 		}, "%d MiB, %v", c.total, c.flags)
 		require.Equal(t, before.segmentBytes, cfg.segmentBytes)
 		require.Equal(t, before.walHardBytes, cfg.walHardBytes)
-		require.Equal(t, before.maxBodyBytes, cfg.maxBodyBytes)
+	}
+}
+
+func TestBodyLimits(t *testing.T) {
+	for _, c := range []struct {
+		total       int64
+		flags       map[string]string
+		body, model int // in MiB, as total
+	}{
+		{0, nil, 16, 64},
+		{3072, nil, 16, 64},
+		{4096, nil, 16, 64},
+		{1024, nil, 8, 64},
+		{4096, map[string]string{"memory-limit-bytes": "614MiB"}, 8, 64},
+		{4096, map[string]string{"wal-segment-bytes": "16MiB"}, 8, 64},
+		{4096, map[string]string{"max-body-bytes": "1MiB"}, 1, 8},
+		{256, map[string]string{"max-body-bytes": "16MiB"}, 16, 128},
+	} {
+		cfg, _, err := load(c.flags, func(string) (string, bool) { return "", false })
+		require.NoError(t, err)
+		cfg.planMemory(c.total << 20)
+		require.Equal(t, [2]int{c.body << 20, c.model << 20}, [2]int{cfg.maxBodyBytes, cfg.modelBodyBytes()}, "%+v", c)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestDefaultsAreTheSeeds(t *testing.T) {
 	require.Equal(t, "priv/raft", s.dataDir)
 	require.Equal(t, "tiktoken:gpt-4o", s.estimator)
 	require.Equal(t, 512, s.streamMax)
-	require.Equal(t, 8<<20, s.maxBodyBytes)
+	require.Equal(t, 16<<20, s.maxBodyBytes)
 	require.Equal(t, httpd.DefaultIdleTimeout, s.idleTimeout)
 	require.Empty(t, s.apiKey)
 	require.Equal(t, 5*time.Second, s.archive.interval)

@@ -133,7 +133,7 @@ test('a copy that has lost its lock undoes no edit', async () => {
 });
 
 test('a chat that cannot be copied can be repaired or deleted', async () => {
-  const messages = ['a', 'x'.repeat(9 << 20)];
+  const messages = ['a', 'x'.repeat(17 << 20)];
   const [repaired, deleted] = [await oldChat(messages), await oldChat(messages)];
   for (const id of [repaired, repaired, deleted]) await assert.rejects(moveChat(pool, id), { status: 413 });
   await pool.query('UPDATE messages SET content = upper(left(content, 1)) WHERE chat_id = $1', [repaired]);

@@ -63,11 +63,11 @@ type Record struct {
 	SummaryUnused bool `json:"summary_unused,omitempty"`
 	// Cut says that the budget or the policy has dropped messages since the turn before.
 	Cut bool `json:"cut,omitempty"`
-	// FilesLeftOut counts the files of Sent in whose place the model got a note, after the
-	// provider had rejected the request with them.
+	// FilesLeftOut counts the files of Sent that the model did not get: they exceed the provider's
+	// limits, or it has rejected a request with them.
 	FilesLeftOut int `json:"files_left_out,omitempty"`
 	// PartsLeftOut counts the parts, items and fields of the replies in Sent that the model did not
-	// get for the same reason, such as reasoning or a page that the provider has fetched.
+	// get after a rejection, such as reasoning or a page that the provider has fetched.
 	PartsLeftOut int `json:"parts_left_out,omitempty"`
 	// NotStored counts the messages that the model got from the client and that the context does
 	// not have, such as the client's summary or a changed system message.

@@ -14,7 +14,7 @@ import (
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
-// segmentBytes is the smallest segment of the log that holds a request of the default maximum.
+// segmentBytes is the segment of the log unless a test sets one. It holds a request of 8 MiB.
 const segmentBytes = 20 << 20
 
 // process is one start of a node.
@@ -47,7 +47,9 @@ func startProcess(network *memnet.Network, disk walfs.FS, settings map[string]st
 		},
 		Open: func(opt cluster.Options) (*cluster.Node, error) {
 			opt.Shard.FS = disk
-			opt.Shard.SegmentBytes = segmentBytes
+			if settings["FASTPACA_WAL_SEGMENT_BYTES"] == "" {
+				opt.Shard.SegmentBytes = segmentBytes
+			}
 			opt.Shard.ReserveBytes = 0
 			opened, err := cluster.Open(opt)
 			p.node.Store(opened)
