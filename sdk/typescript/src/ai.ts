@@ -18,7 +18,7 @@ import { refusalOf } from './ai/refusal.js';
 import { save } from './ai/save.js';
 import { stopAndWait } from './ai/stop.js';
 import { follow, respond } from './ai/stream.js';
-import { Chat, open, refuse, type Turn } from './ai/turn.js';
+import { Chat, open, refuse, type Shown, type Turn } from './ai/turn.js';
 import { detachCutOff } from './ai/unfinished.js';
 import { rejectDryRun, rejectPreview } from './checks.js';
 import { FastpacaError } from './errors.js';
@@ -51,6 +51,13 @@ export interface ChatOptions extends AdapterOptions, OwnerOption {
   budgetTokens?: number;
 }
 
+export interface LoadOptions extends ChatOptions {
+  /** The newest ones only. */
+  limit?: number;
+  /** Only those before the message with this id, such as the oldest that a page shows. At the start of the chat, the result is empty. */
+  before?: string | undefined;
+}
+
 /** What `useChat` sends. `message` may stand for `messages`: only the newest one is stored. */
 export interface ChatRequest<M extends UIMessage = UIMessage> {
   id: string;
@@ -80,9 +87,9 @@ export interface AnswerOptions<T extends ToolSet = ToolSet> extends ChatOptions 
 }
 
 /** Each function accepts the options of all, since programs share one object among them. */
-const NAMES: OwnNames<AnswerOptions & Record<'limit' | 'replace' | 'seen', unknown>> = {
+const NAMES: OwnNames<AnswerOptions & Record<'limit' | 'before' | 'replace' | 'seen', unknown>> = {
   owner: 1, includeSystem: 1, context: 1, budgetTokens: 1, recallTokens: 1, tools: 1, prepareStep: 1, waitUntil: 1, onError: 1,
-  limit: 1, replace: 1, seen: 1,
+  limit: 1, before: 1, replace: 1, seen: 1,
 };
 
 async function chatOf(method: string, id: string, options: ChatOptions, honored = {}): Promise<Chat> {
@@ -110,19 +117,23 @@ function hidesSystem({ owner, client, includeSystem }: ChatOptions): boolean {
   return !(includeSystem ?? !isForUser);
 }
 
+function loadNewest(chat: Chat, limit: number | undefined): Promise<{ shown: Shown[] }> {
+  beginTurn(chat.client, chat.context.id);
+  return chat.load(limit === undefined ? 1 : -limit);
+}
+
 /**
  * Returns the messages of a chat, for `useChat({ messages })`; none, if it is new. With an owner they
  * are for a user: it rejects a deleted chat, and by default leaves out system messages.
  */
 export async function loadChat<M extends UIMessage = UIMessage>(
   id: string,
-  options: ChatOptions & { /** The newest ones only. */ limit?: number } = {},
+  options: LoadOptions = {},
 ): Promise<M[]> {
-  const { limit } = options;
+  const { limit, before } = options;
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
   const chat = await shownChatOf('loadChat', id, options, { active: true });
-  beginTurn(chat.client, id);
-  const { shown } = await chat.load(limit === undefined ? 1 : -limit);
+  const { shown } = before === undefined ? await loadNewest(chat, limit) : await chat.loadBefore(before, limit, hidesSystem(options));
   const messages = shown.map(({ message }) => detachCutOff(message as M));
   if (!hidesSystem(options)) return messages;
   const visible = messages.filter(({ role }) => role !== 'system');

@@ -52,6 +52,19 @@ export function liveSource(context: Context, first: number | undefined): Source 
   };
 }
 
+/** Reads the positions from `start` to before `end`. Each page grows back to a question, so none splits a reply. */
+export function backwardSource(context: Context, start: number, end: number): Source {
+  return async format => {
+    const pages: Converted[] = [];
+    for (let beforeSeq = end; beforeSeq > start; ) {
+      const page = await context.page<Fields>({ view: 'live', format, beforeSeq, pageSize: Math.min(beforeSeq - start, PAGE) });
+      pages.unshift(page);
+      beforeSeq = page.prev_seq ?? 0;
+    }
+    return pages;
+  };
+}
+
 /**
  * Returns for each stored message what it becomes in a format, or undefined if it is the adapter's
  * own. A message that is made of several stored ones is listed with the last of them. Plain text
