@@ -54,7 +54,7 @@ func TestAISDKGuide(t *testing.T) {
 	// The title ends with a whole emoji.
 	title := strings.Repeat("a", 59) + "😀"
 	require.Equal(t, "200", status("-b user=eve localhost:3000/api/chat/c4"+strings.Replace(question, "Order A-19", title+" and more", 1)))
-	require.JSONEq(t, `[{"id":"c4","title":"`+title+`"}]`, p.shell("curl -s -b user=eve localhost:3000/api/chats"))
+	require.JSONEq(t, `{"chats":[{"id":"c4","title":"`+title+`"}],"next":null}`, p.shell("curl -s -b user=eve localhost:3000/api/chats"))
 	// Erasing an account ends its run, which would count for minutes.
 	endless := "curl -sN -m 60 -b user=eve localhost:3000/api/chat/c5" + strings.Replace(question, "Order A-19", "Count", 1)
 	erase := "curl -s -b user=eve -X DELETE localhost:3000/api/account"

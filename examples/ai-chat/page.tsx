@@ -13,7 +13,12 @@ function App() {
   const [chats, setChats] = useState<{ id: string; title?: string }[]>([]);
   const [messages, setMessages] = useState<UIMessage[]>();
   const [menu, setMenu] = useState(false); // on a phone
-  const list = () => get('/api/chats').then(setChats);
+  const [next, setNext] = useState<string | null>(null); // cursor of the older chats
+  const list = async (cursor = '') => {
+    const page = await get(`/api/chats?cursor=${cursor}`);
+    setChats(cursor ? [...chats, ...page.chats] : page.chats);
+    setNext(page.next);
+  };
 
   useEffect(() => {
     const follow = () => setId(location.hash.slice(1) || newId());
@@ -36,10 +41,11 @@ function App() {
         {chats.map(chat => (
           <a key={chat.id} href={`#${chat.id}`} aria-current={chat.id === id ? 'page' : undefined}>{chat.title}</a>
         ))}
+        {next && <button onClick={() => list(next)}>Older chats</button>}
       </nav>
       <button className="menu" aria-label="Chats" aria-expanded={menu} onClick={() => setMenu(!menu)}>☰</button>
       {menu && <div className="shade" onClick={() => setMenu(false)} />}
-      {messages && <Chat key={id} id={id} stored={messages} onSent={list} />}
+      {messages && <Chat key={id} id={id} stored={messages} onSent={() => list()} />}
     </>
   );
 }

@@ -41,12 +41,9 @@ app.get('/api/chat/:id/stream', c => resumeChat(idOf(c), { ...accessOf(c), seen:
 app.delete('/api/chat/:id/stream', c => stopChat(idOf(c), accessOf(c)));
 
 app.get('/api/chats', async c => {
-  const chats = [];
-  for await (const { id, metadata } of accessOf(c).client.contexts({ prefix: PREFIX })) {
-    chats.push({ id: id.slice(PREFIX.length), title: metadata?.title });
-    if (chats.length === 50) break;
-  }
-  return c.json(chats);
+  const page = await accessOf(c).client.contextsPage({ prefix: PREFIX, pageSize: 50, cursor: c.req.query('cursor') });
+  const chats = page.contexts.map(({ id, metadata }) => ({ id: id.slice(PREFIX.length), title: metadata?.title }));
+  return c.json({ chats, next: page.next_cursor });
 });
 app.delete('/api/chat/:id', async c => {
   await accessOf(c).client.deleteContext(idOf(c));

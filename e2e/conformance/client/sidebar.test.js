@@ -74,6 +74,17 @@ test('the sidebar merges pages and events by group', { timeout: 300_000 }, async
   await shows('other', newer);
   assert.deepEqual(await list({ fold: true }), ['other', newer]);
 
+  // A rename moves nothing, in the feed or in the list.
+  await client.conversation(newer).updateMetadata({ title: 'Lyon' });
+  for (;;) {
+    const { value: [rows] } = await renders.next();
+    assert.deepEqual(rows.map(row => row.id), ['other', newer]);
+    if (rows[1].metadata.title === 'Lyon') break;
+  }
+  const top = await client.contextsPage({ owner, pageSize: 1 });
+  assert.deepEqual(top.contexts.map(row => row.id), ['other']);
+  assert.equal((await client.contextsPage({ owner, cursor: top.next_cursor })).contexts[0].id, newer);
+
   await client.deleteContext(newer);
   await shows('other');
   await other.purge();

@@ -1,4 +1,4 @@
-// All conversations: search by id, metadata and words, the most recently updated first.
+// All conversations: search by id, metadata and words, the one with the newest message first.
 
 import { may, readAccess } from './access.js';
 import { ApiError, contextPath, get } from './api.js';
@@ -24,7 +24,7 @@ const every = 5000; // between two reads of the rows that are shown, in millisec
 function toQuery({ metadata, period, start }) {
   const inReach = start.startsWith(may.prefix) || may.prefix.startsWith(start);
   if (Object.keys(period).length || !inReach) return undefined;
-  return { ...metadata, ...(start && { prefix: start }), order: '-updated_at' };
+  return { ...metadata, ...(start && { prefix: start }), order: '-last_message_at' };
 }
 
 /**
@@ -39,10 +39,11 @@ async function readContexts(query, cursor, wanted) {
   const found = [];
   do { // pages may be short, even empty
     const page = await get('/v1/contexts?' + new URLSearchParams({ ...query, limit: String(Math.min(wanted, loadedMax)), ...(cursor && { cursor }) }));
-    found.push(...page.contexts);
+    // Fallback for 0.12, whose leaders send no last_message_at.
+    found.push(...page.contexts.map((/** @type {any} */ c) => ({ last_message_at: c.updated_at, ...c })));
     cursor = page.next_cursor;
   } while (cursor && found.length < loadedMax && found.filter(context => !chatOf(context)).length < wanted);
-  return { found, cursor, reach: cursor ? found.at(-1).updated_at : '' };
+  return { found, cursor, reach: cursor ? found.at(-1).last_message_at : '' };
 }
 
 export class List extends HTMLElement {
@@ -209,11 +210,11 @@ export class List extends HTMLElement {
       return;
     }
     const now = new Map(found.map(context => [context.id, context]));
-    // An update moves a context to the front, so one that the read should have reached is gone.
-    this.contexts = this.contexts.filter(({ id, updated_at: at }) => now.has(id) || at <= reach).map(context => now.get(context.id) ?? context);
+    // A message moves a context to the front, so one that the read should have reached is gone.
+    this.contexts = this.contexts.filter(({ id, last_message_at: at }) => now.has(id) || at <= reach).map(context => now.get(context.id) ?? context);
     this.draw();
     const shown = new Set(this.contexts.map(context => context.id));
-    this.newer.hidden = !found.some(({ id, updated_at: at }) => !shown.has(id) && at > this.reach);
+    this.newer.hidden = !found.some(({ id, last_message_at: at }) => !shown.has(id) && at > this.reach);
     if (!this.contexts.length) await this.load(true);
   }
 
@@ -224,7 +225,7 @@ export class List extends HTMLElement {
     keepFocus(this.items, () => put(this.items, nodes));
     for (const time of this.items.querySelectorAll('time')) time.textContent = ago(time.dateTime);
     this.more.hidden = !this.cursor;
-    const total = nodes.length ? `${some(nodes.length, 'conversation')}${this.cursor ? ', the most recently updated' : ''}` : '';
+    const total = nodes.length ? `${some(nodes.length, 'conversation')}${this.cursor ? ', the most recent' : ''}` : '';
     if (this.status.textContent !== total) put(this.status, total); // a screen reader reads it aloud
   }
 
@@ -266,7 +267,7 @@ export class List extends HTMLElement {
       this.length(context),
       el('span', { class: 'fill' }, el('meter', { min: 0, max: 1, high: context.trigger_ratio, optimum: 0, value: full, 'aria-label': `Window ${Math.round(full * 100)}% full` }),
         el('span', { class: 'dim' }, `${compact(context.used_tokens)} of ${compact(context.token_budget)} tokens`)),
-      el('time', { class: 'dim', datetime: context.updated_at, title: clock(context.updated_at) }, ago(context.updated_at)),
+      el('time', { class: 'dim', datetime: context.last_message_at, title: clock(context.last_message_at) }, ago(context.last_message_at)),
       el('div', { class: 'tools' }, actions(() => context, () => this.load(true))));
   }
 
