@@ -105,6 +105,7 @@ func TestClusterUpgrade(t *testing.T) {
 	for _, n := range c.nodes {
 		c.restart(n, "")
 		c.windows("before", windowAfter, c.nodes...)
+		c.sidebars("before", n)
 	}
 	c.long("long")
 	for _, file := range []string{"fastpaca_shard_snapshots_total", "fastpaca_history_written_bytes_total"} {
@@ -141,6 +142,32 @@ func TestClusterUpgrade(t *testing.T) {
 	load.Wait()
 	c.closeIdle()
 	c.check(ws)
+}
+
+// sidebars pages through a folded list by the newest message on an upgraded node, whoever leads. No chat
+// of loops was renamed, so the result is that of updated_at.
+func (c *cluster) sidebars(name string, n *node) {
+	c.t.Helper()
+	list := func(order string) (ids []string) {
+		for cursor, more := "", true; more; {
+			var page struct {
+				Contexts []struct{ ID string }
+				Next     string `json:"next_cursor"`
+			}
+			c.until("a page of the list", func() bool {
+				code, err := n.call("GET", "/v1/contexts?fold=true&limit=5&prefix="+name+"-&order="+order+"&cursor="+cursor, nil, &page)
+				return err == nil && code == http.StatusOK
+			})
+			for _, row := range page.Contexts {
+				ids = append(ids, row.ID)
+			}
+			cursor, more = page.Next, page.Next != ""
+		}
+		return ids
+	}
+	byMessage := list("-last_message_at")
+	require.Len(c.t, byMessage, contexts)
+	require.Equal(c.t, list("-updated_at"), byMessage)
 }
 
 // awaitLog waits until the log of n has a text.

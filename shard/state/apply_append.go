@@ -101,7 +101,7 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 
 	first := ctx.log.Last() + 1
 	res.Version, res.FirstSeq, res.Count = h.Version, first, c.messages.left
-	m.write(ctx, &h, nil)
+	messageMs := m.storedMessageMs(m.write(ctx, &h, nil), &h)
 	ctx.log.Pending(v)
 	keeper, k := m.keeper(), &m.kept
 	*k = kept{window: keeper.grow(w, first), cuts: old.cuts(v.LiveFrom), tally: old.Tally}
@@ -111,9 +111,9 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	ctx.log.SealVersion(h.LiveFrom, h.Used, cut)
 	var ext *Ext
 	keep := m.rules.Load() >= RulesKeep
-	if k.window.Head != old.Head || k.tally != old.Tally || keep && k.cuts != old.cuts(h.LiveFrom) || old.MessageMs != 0 {
+	if k.window.Head != old.Head || k.tally != old.Tally || keep && k.cuts != old.cuts(h.LiveFrom) || messageMs != old.MessageMs {
 		next := *old
-		next.MessageMs = 0
+		next.MessageMs = messageMs
 		next.Head = k.window.Head
 		next.Tally = k.tally
 		if keep {
@@ -141,8 +141,10 @@ func (m *Machine) grown(ctx *Context, before int64) {
 
 // write commits the messages of the command at hand to the log, as those of the version of h.
 // replaces has for each the seq of the message whose place it takes, 0 for none; nil: none does.
-func (m *Machine) write(ctx *Context, h *ring.Header, replaces []uint64) {
+// It returns the time of the context's newest message.
+func (m *Machine) write(ctx *Context, h *ring.Header, replaces []uint64) (messageMs int64) {
 	c := &m.cmd
+	messageMs = ctx.messageMs()
 	first := ctx.log.Last() + 1
 	stamp := m.stamp(h.UpdatedMs)
 	var msg Message
@@ -166,8 +168,13 @@ func (m *Machine) write(ctx *Context, h *ring.Header, replaces []uint64) {
 		if flags&ring.FlagRead != 0 && m.rules.Load() >= RulesKeep {
 			flags |= ring.FlagCurrent
 		}
-		if len(replaces) > 0 && replaces[seq-first] > 0 {
+		switch {
+		case len(replaces) > 0 && replaces[seq-first] > 0:
 			flags |= ring.FlagReplaces
+		case msg.Flags&FlagInserted != 0:
+			messageMs = max(messageMs, msg.InsertedMs)
+		default:
+			messageMs = h.UpdatedMs
 		}
 		buf := appendStored(ctx.log.Reserve(storedLen(seq, &msg)), seq, &msg, m.stampOf(&msg, stamp))
 		jsonLen := len(buf)
@@ -177,6 +184,7 @@ func (m *Machine) write(ctx *Context, h *ring.Header, replaces []uint64) {
 		}
 		ctx.log.Commit(jsonLen, len(msg.Aux), ring.Meta{Tokens: msg.Tokens, Flags: flags, Version: h.Version})
 	}
+	return messageMs
 }
 
 // stamp formats a time for the messages of one command.

@@ -132,9 +132,10 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 	h := m.nextVersion(v)
 	first, count := ctx.log.Last()+1, len(e.replaces)
 	res.Version, res.Count = h.Version, count
+	messageMs := old.MessageMs
 	if count > 0 {
 		res.FirstSeq = first
-		m.write(ctx, &h, e.replaces)
+		messageMs = m.write(ctx, &h, e.replaces)
 		ctx.log.Pending(v)
 	}
 	w = m.changeSummary(w, h.UpdatedMs)
@@ -142,6 +143,7 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 	w = m.keeper().rewrite(w, edits, first)
 	ctx.clean = cleanMark{} // skip_parts has not seen what took the place of older messages
 	ext := *old
+	ext.MessageMs = messageMs
 	if ext.Edits, restored = edits, restored || m.cmd.summary.withdraws(); restored {
 		ext.Edited = &EditLog{Restored: h.Version} // until the trace is complete
 	}

@@ -194,6 +194,7 @@ func (m *Machine) finishLoad(ctx *Context, res *Result) (changed bool) {
 	fresh, h := m.current(loaded, 0)
 	ext := *fresh
 	ext.Born, ext.Claim = old.Born, nil
+	ext.MessageMs = loaded.messageMs()
 	ext.Edited = &EditLog{Version: version, Bare: 1, Forgotten: version}
 	if fresh.Edited != nil {
 		ext.Edited.Restored = fresh.Edited.Restored // says whether the summary still counts

@@ -198,7 +198,7 @@ func (l *catalog) note(ctx *Context, old *Ext) (lost bool) {
 		word.Store(next)
 	}
 	message := &l.chunk(ctx.ordinal).message[ctx.ordinal%chunkContexts]
-	if next := cmp.Or(ext.MessageMs, ctx.log.UpdatedMs()); next != message.Load() {
+	if next := ctx.messageMs(); next != message.Load() {
 		message.Store(next)
 	}
 	if ext == old || sameBytes(ext.Metadata, old.Metadata) {

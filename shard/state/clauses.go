@@ -18,16 +18,18 @@ import (
 //	print key: key [32]                             purged_prints.go
 //	history:   nothing                              history_clause.go
 //	summary:   nothing                              import_state.go
+//	message:   time i64 (Unix ms)                   message_time.go
 type clauseTag uint8
 
 const (
-	clauseAdopt     clauseTag = 1
-	clauseEstimator clauseTag = 2
-	clauseOwner     clauseTag = 3
-	clauseLogOnly   clauseTag = 4
-	clausePrintKey  clauseTag = 5
-	clauseHistory   clauseTag = 6
-	clauseSummary   clauseTag = 7
+	clauseAdopt       clauseTag = 1
+	clauseEstimator   clauseTag = 2
+	clauseOwner       clauseTag = 3
+	clauseLogOnly     clauseTag = 4
+	clausePrintKey    clauseTag = 5
+	clauseHistory     clauseTag = 6
+	clauseSummary     clauseTag = 7
+	clauseMessageTime clauseTag = 8
 )
 
 // clauseEndSize is the size of what follows the value of a clause.
@@ -41,6 +43,7 @@ type clauses struct {
 	owner     Match
 	logOnly   uint32
 	printKey  []byte
+	messageMs int64
 }
 
 func (c *clauses) has(tag clauseTag) bool { return c.tags&(1<<tag) != 0 }
@@ -111,6 +114,11 @@ func (c *command) decodeClause(tag clauseTag, value []byte) error {
 		valid = (c.kind == kindPut || c.kind == kindAppend) && len(value) == 0
 	case clauseSummary:
 		valid = c.kind == kindImportState && len(value) == 0
+	case clauseMessageTime:
+		r := wire.Reader{Rest: value}
+		ms := r.U64()
+		c.clauses.messageMs = int64(ms)
+		valid = c.kind == kindImportState && len(value) == 8 && ms <= maxTimeMs
 	default:
 		return errFlags
 	}

@@ -48,6 +48,7 @@ func commandsOfVersion9() map[string][]byte {
 		"log only":  KeepInLogOnly(appendOf(aQuestion), 1),
 		"history":   MarkHistory(appendOf(aQuestion)),
 		"summary":   MarkSummary(BeginImportState(nil, talkID, &ImportedState{HasSummary: true}, nil, 0)),
+		"message":   WithMessageTime(BeginImportState(nil, talkID, &ImportedState{}, nil, 0), testTime),
 		"print key": WithPrintKey(purgeWithPrints(1), &PrintKey{1}),
 	}
 }

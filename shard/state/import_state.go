@@ -51,6 +51,7 @@ type ImportedState struct {
 	Version   uint64 // that the context must have
 	UpdatedMs int64  // 0: unchanged
 	RenewedMs int64  // Ext.RenewedMs
+	MessageMs int64  // View.MessageMs; 0: unchanged. The command has it only after WithMessageTime
 	Reports   []Report
 	PurgedIDs []PurgedMessageID
 	Stale     Stale          // signed thinking that was invalid in the original
@@ -217,6 +218,9 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 			ext.RenewedMs = min(s.RenewedMs, m.cmd.timeMs)
 		}
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, old.TTLSeconds)
+	}
+	if m.cmd.clauses.has(clauseMessageTime) {
+		ext.MessageMs = max(m.cmd.clauses.messageMs, ctx.createdMs)
 	}
 	if old.Usage == nil && len(s.Reports) > 0 {
 		ext.Usage = &Usage{Reports: s.Reports}

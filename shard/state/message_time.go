@@ -1,35 +1,33 @@
 package state
 
 import (
-	"slices"
+	"cmp"
+	"encoding/binary"
 
 	"github.com/fastpaca/context-store/ring"
 )
 
 // The time of a context's newest message mostly equals its updated_at, and then takes no room. Only a
-// command that moves updated_at without adding a message, such as a rename, sets Ext.MessageMs. So a
+// command that moves updated_at past it, such as a rename or an import, sets Ext.MessageMs. So a
 // context from before RulesDefaults begins with its updated_at, which is the best time that the index has.
 
 // MessageMs returns when the context last got a new message, or else when it was created, in Unix ms. A message
-// that replaces another, as when it is rated, is not new.
-func (v *View) MessageMs() int64 {
-	if v.Ext.MessageMs != 0 {
-		return v.Ext.MessageMs
+// that replaces another, as when it is rated, is not new. One that brings its time, as from an export or the
+// archive, counts with that time.
+func (v *View) MessageMs() int64 { return cmp.Or(v.Ext.MessageMs, v.UpdatedMs) }
+
+// messageMs is View.MessageMs as it was published last. Writer only.
+func (c *Context) messageMs() int64 { return cmp.Or(c.log.Ext().MessageMs, c.log.UpdatedMs()) }
+
+// storedMessageMs returns the Ext.MessageMs that makes View.MessageMs ms, or h.UpdatedMs if that is earlier.
+func (m *Machine) storedMessageMs(ms int64, h *ring.Header) int64 {
+	if m.rules.Load() < RulesDefaults || ms >= h.UpdatedMs {
+		return 0
 	}
-	return v.UpdatedMs
+	return max(ms, 1) // an import may bring the time 0
 }
 
-// keepMessageTime sets ext.MessageMs for a command other than an append, which is about to publish h.
-// m.view has the header from before it.
-func (m *Machine) keepMessageTime(h *ring.Header, ext *Ext) {
-	c := &m.cmd
-	switch {
-	case m.rules.Load() < RulesDefaults, c.kind == kindRecover: // a backup brings its own
-	case c.kind == kindImportState && c.imported.UpdatedMs > 0:
-		ext.MessageMs = 0
-	case c.kind == kindEdit && slices.Contains(c.edit.replaces, 0):
-		ext.MessageMs = 0
-	case ext.MessageMs == 0 && h.UpdatedMs != m.view.UpdatedMs:
-		ext.MessageMs = m.view.UpdatedMs
-	}
+// WithMessageTime adds a clause to a whole import command: the View.MessageMs of the original.
+func WithMessageTime(cmd []byte, ms int64) []byte {
+	return endClause(binary.LittleEndian.AppendUint64(cmd, uint64(ms)), len(cmd), clauseMessageTime)
 }

@@ -27,6 +27,7 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 	var in struct {
 		LastSeq   *uint64           `json:"last_seq"`
 		UpdatedAt *string           `json:"updated_at"`
+		MessageAt *string           `json:"last_message_at"`
 		RenewedAt *string           `json:"ttl_renewed_at"`
 		PurgedIDs map[string]uint64 `json:"purged_ids"`
 		Stale     *[2]uint64        `json:"stale_thinking"`
@@ -47,6 +48,12 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		var ok bool
 		if s.UpdatedMs, ok = ParseTime(*in.UpdatedAt); !ok {
 			return 0, refuse(InvalidContextConfig, `field "updated_at" must be a time in RFC 3339, from 1970 to 9999`)
+		}
+	}
+	if in.MessageAt != nil {
+		var ok bool
+		if s.MessageMs, ok = ParseTime(*in.MessageAt); !ok {
+			return 0, refuse(InvalidContextConfig, `field "last_message_at" must be a time in RFC 3339, from 1970 to 9999`)
 		}
 	}
 	if in.RenewedAt != nil {

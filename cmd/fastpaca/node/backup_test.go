@@ -289,7 +289,7 @@ func TestBackupAndRestore(t *testing.T) {
 	})
 	t.Run("one context", func(t *testing.T) {
 		// A restored context has a new version and, if it has a TTL, a new updated_at.
-		volatile := regexp.MustCompile(`"version":\d+|"id":"[a-z]+(-copy)?"|"ttl_seconds".*`)
+		volatile := regexp.MustCompile(`"version":\d+|"id":"[a-z]+(-copy)?"|"ttl_seconds".*"updated_at":"[^"]*"`)
 		for id, reads := range want {
 			if id == "/" {
 				continue

@@ -33,6 +33,15 @@ type chatHeader struct {
 	UpdatedAt  time.Time `json:"updated_at"`
 }
 
+// requireMessageTime fails unless last_message_at is the time of the last message of a context.
+func (s *archivingServer) requireMessageTime(id string) {
+	var info struct {
+		At string `json:"last_message_at"`
+	}
+	require.NoError(s.t, json.Unmarshal(s.call("GET", "/v1/contexts/"+id, "", 200), &info))
+	require.Contains(s.t, string(s.call("GET", "/v1/contexts/"+id+"/tail?limit=1", "", 200)), `"inserted_at":"`+info.At+`"`, id)
+}
+
 func (s *archivingServer) headers() map[string]chatHeader {
 	var page struct{ Contexts []chatHeader }
 	require.NoError(s.t, json.Unmarshal(s.call("GET", "/v1/contexts?limit=1000", "", 200), &page))

@@ -259,6 +259,8 @@ func TestPromotion(t *testing.T) {
 			require.Equal(t, []string{"", "two"}, s.texts("redacted"))
 			require.Equal(t, []string{"second life"}, s.texts("reborn"))
 			require.False(t, s.exists("purged"))
+			s.requireMessageTime("continued")
+			s.requireMessageTime("redacted")
 			s.stop()
 			require.Equal(t, before, a.rows())
 		})
@@ -271,6 +273,9 @@ func TestPromotion(t *testing.T) {
 		r := s.promote()
 		require.Equal(t, "promoted", r.State, r.Error)
 		require.EqualValues(t, []uint64{2, 4, 3, 2}, []uint64{r.Created, r.Adopted, r.Purges, r.Diverged})
+		for _, id := range []string{"continued", "created", "deleted", "idle", "redacted"} {
+			s.requireMessageTime(id)
+		}
 		slices.Sort(r.Recovered)
 		want := map[string][]string{
 			"continued": {"one", "two", "three"}, "created": {"lost"}, "deleted": {"one", "two", "lost"}, "idle": {"one", "two"},

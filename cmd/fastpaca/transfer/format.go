@@ -75,6 +75,8 @@ type contextEntry struct {
 	Metadata     json.RawMessage `json:"metadata"`
 	CreatedAt    string          `json:"created_at"`
 	UpdatedAt    string          `json:"updated_at"`
+	// LastMessageAt is missing in other programs' files and before 0.13. The messages' times then decide.
+	LastMessageAt string `json:"last_message_at"`
 	// Incarnation is set if the request was for it, and the node is new enough.
 	Incarnation string `json:"incarnation"`
 	// Edited says that messages were replaced or removed, and Edits which.

@@ -59,3 +59,18 @@ func TestRepeatedImportKeepsTheDateOfAChange(t *testing.T) {
 	require.False(t, isOldAfter(foreign))
 	require.False(t, isOldAfter(export))
 }
+
+func TestImportFindsTheNewestMessage(t *testing.T) {
+	s := openTestStore(t, shard.Options{})
+	const reply = `{"role":"assistant","content":"A","created_at":"2020-02-15T00:00:00Z"}`
+	for i, c := range []struct{ messages, want string }{
+		{undatedQuestion + `,` + reply, "2020-02-15"}, // and renamed later
+		{undatedQuestion, "2020-03-01"},
+		{reply + `,` + undatedQuestion, "2020-03-01"},
+	} {
+		id := fmt.Sprint("chat-", i)
+		code, said := s.importText(fmt.Sprintf(`{"id":%q,"created_at":"2020-01-01T00:00:00Z","updated_at":"2020-03-01T00:00:00Z","messages":[%s]}`, id, c.messages))
+		require.Zero(t, code, said)
+		require.Contains(t, s.do("GET", contextPath(id), ""), `"updated_at":"2020-03-01T00:00:00.000Z","last_message_at":"`+c.want, c.messages)
+	}
+}

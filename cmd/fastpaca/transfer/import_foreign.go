@@ -71,7 +71,8 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 	if c.CreatedMs > 0 && c.UpdatedMs > 0 {
 		entry.UpdatedAt = formatMs(max(c.UpdatedMs, c.CreatedMs))
 	}
-	if err := f.begin(&target{entry: entry, at: f.place + c.At.String(), foreign: true, owners: c.Owners, undated: c.UpdatedMs == 0}); err != nil {
+	t := &target{entry: entry, at: f.place + c.At.String(), foreign: true, owners: c.Owners, undated: c.UpdatedMs == 0}
+	if err := f.begin(t); err != nil {
 		return err
 	}
 	isShown := m.dryRun && m.preview == nil
@@ -84,6 +85,7 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 			return errors.Join(err, f.close(false))
 		}
 		ms = cmp.Or(message.TimeMs, ms) // one without a time gets that of the one before
+		t.endsUndated = message.TimeMs == 0
 		text := imported(message.JSON, f.next, ms)
 		if isShown {
 			m.preview.add(text)

@@ -332,6 +332,11 @@ export interface components {
              * @description Not applied if ttl_seconds have passed since.
              */
             updated_at?: string;
+            /**
+             * Format: date-time
+             * @description Default: the newest inserted_at. It is kept between created_at and updated_at.
+             */
+            last_message_at?: string;
             summary?: components["schemas"]["ExportedSummary"];
             /**
              * Format: date-time

@@ -88,6 +88,7 @@ class Settings(TypedDict, total=False):
 
 class _ImportedState(TypedDict, total=False):
     updated_at: str
+    last_message_at: str
     summary: dict[str, Any]
     usage: list[list[int]]
 
