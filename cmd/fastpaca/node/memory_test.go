@@ -68,6 +68,8 @@ func TestBodyLimits(t *testing.T) {
 		{1024, nil, 8, 64},
 		{4096, map[string]string{"memory-limit-bytes": "614MiB"}, 8, 64},
 		{4096, map[string]string{"wal-segment-bytes": "16MiB"}, 8, 64},
+		{4096, map[string]string{"inflight-bytes": "12MiB"}, 8, 64},
+		{4096, map[string]string{"inflight-bytes": "17MiB"}, 16, 64},
 		{4096, map[string]string{"max-body-bytes": "1MiB"}, 1, 8},
 		{256, map[string]string{"max-body-bytes": "16MiB"}, 16, 128},
 	} {
