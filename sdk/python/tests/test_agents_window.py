@@ -91,6 +91,15 @@ class Window(unittest.IsolatedAsyncioTestCase):
         ]
         return [record for record in found if record]
 
+    async def test_only_the_synchronous_filter_estimates_the_history(self):
+        with mock.patch("fastpaca.agents.estimate", return_value=10) as estimate:
+            await self.ask(self.agent(0))
+            estimate.assert_not_called()
+            items = await self.session.get_items()
+            items[0]["content"] = "changed"
+            self.session.input_filter(SimpleNamespace(model_data=ModelInputData([*items, GO], "")))
+        self.assertIn(mock.call(OPENING[0]), estimate.call_args_list)
+
     async def test_a_call_without_a_result_passes_the_filter(self):
         call = {"type": "function_call", "call_id": "c", "name": "pay", "arguments": '"secret"'}
         function = {"name": "pay", "arguments": '{"card":"secret"}'}
