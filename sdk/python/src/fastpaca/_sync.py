@@ -241,18 +241,12 @@ class Client:
 
     @classmethod
     def _like(cls, other: AsyncClient) -> Client:
-        """Returns a blocking client with the configuration of an asyncio client."""
-        client = cls(
-            [str(node) for node in other._transport.nodes],
-            api_key=other._api_key or "",
-            timeout=other._timeout,
-            ssl_context=other._ssl_context,
-        )
-        if other._transport.owner:
-            client = client.for_owner(other._transport.owner)
-        # A purge through either client must reach the windows of both.
-        client._core._transport.windows = other._transport.windows
-        return client
+        """Returns a blocking client for an asyncio client. All of them share connections."""
+        client = cls([str(node) for node in other._transport.nodes], api_key="")
+        client._core._transport = other._blocking_transport
+        client._core._timeout = other._timeout
+        owner = other._transport.owner
+        return client.for_owner(owner) if owner else client
 
     def for_owner(self, owner: Mapping[str, object]) -> Client:
         """Returns a client for which the store has only the conversations of one user.
