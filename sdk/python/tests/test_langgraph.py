@@ -67,7 +67,8 @@ class Case(unittest.TestCase):
 
     def stored(self):
         """Returns the state's messages as a process without a cache reads them."""
-        return FastpacaSaver(self.client).get(self.config)["channel_values"]["messages"]
+        with Client(URLS, window_cache_bytes=0) as cold:
+            return FastpacaSaver(cold).get(self.config)["channel_values"]["messages"]
 
     def live(self):
         return [one.get("content") for one in self.chat.messages(live=True)]
@@ -178,6 +179,9 @@ class Seeded(Case):
             self.assertEqual(self.live(), [one.content for one in saved], f"step {number}")
         fresh = mixed_graph(FastpacaSaver(self.client))
         self.assertEqual(history(fresh, self.config), history(reference, self.config))
+        with Client(URLS, window_cache_bytes=0) as client:
+            cold = mixed_graph(FastpacaSaver(client))
+            self.assertEqual(history(cold, self.config), history(reference, self.config))
         everything = [len(list(one.checkpointer.list(self.config))) for one in (fresh, reference)]
         self.assertEqual(*everything)
 

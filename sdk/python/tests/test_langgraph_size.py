@@ -47,8 +47,8 @@ class Size(unittest.TestCase):
         return len(sizes), sum(sizes)
 
     def test_long_conversation(self):
-        def graph():
-            return chat_graph(FastpacaSaver(self.client), lambda _: AIMessage("word " * 100))
+        def graph(client=self.client):
+            return chat_graph(FastpacaSaver(client), lambda _: AIMessage("word " * 100))
 
         warm, before, figures, done = graph(), server_memory(), [], 0
         thread_id = self.config["configurable"]["thread_id"]
@@ -56,7 +56,8 @@ class Size(unittest.TestCase):
         for turns in (TURNS // 10, TURNS):
             for _ in range(turns - done - 1):
                 count, _ = self.turn(warm, "text " * 100)
-            cold, _ = self.turn(graph(), "text " * 100)
+            with Client(URLS) as client:
+                cold, _ = self.turn(graph(client), "text " * 100)
             log = sum(
                 len(json.dumps(one, separators=(",", ":"))) for one in chat.messages(live=False)
             )

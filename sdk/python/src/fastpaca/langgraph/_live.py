@@ -6,6 +6,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Literal, NamedTuple
 
+from ..types import Message
+from ._messages import is_own
+from ._records import ROLE
 from ._values import Keyed
 
 #: Each deletion or replacement is a request. Past this number, one rewrite takes their place.
@@ -18,6 +21,12 @@ class Entry(NamedTuple):
     seq: int
     id: object
     kind: Literal["own", "record", "foreign"]
+
+
+def entry_of(stored: Message) -> Entry:
+    if stored.get("role") == ROLE:
+        return Entry(stored["seq"], stored.get("id"), "record")
+    return Entry(stored["seq"], stored.get("id"), "own" if is_own(stored) else "foreign")
 
 
 class Plan(NamedTuple):

@@ -45,6 +45,8 @@ class Run:
         self.created_at: str | None = None
         #: The number of messages that the root graph had when the run began, if that is known.
         self.known_messages: float = math.inf
+        #: The highest id of a root checkpoint for which it has stored writes, or has tried to.
+        self.newest_written = ""
 
     def note_thread(self, created_at: str | None) -> None:
         """Ties the run to the first thread that it sees."""

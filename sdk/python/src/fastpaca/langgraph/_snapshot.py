@@ -1,0 +1,93 @@
+"""The copy of a thread that a client keeps for all its savers, in its cache of windows.
+
+A snapshot never changes, and has messages and records only as bytes. So each request gets objects
+of its own. It is valid only while the server reports its incarnation and its version.
+"""
+
+from __future__ import annotations
+
+import marshal
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from langchain_core.messages import BaseMessage
+
+from .._json import plain
+from .._windows import OVERHEAD
+from ..types import Message
+from ._live import Entry
+from ._records import ROLE, StoredList, record_id
+
+#: The place of a snapshot among the windows of its conversation. No format has this name.
+SLOT = "langgraph thread"
+
+_ROOT_CHECKPOINTS = record_id("checkpoints", "")
+#: The records that a value may refer to, except lists, which a snapshot has in resolved form.
+_REFERRED = frozenset(map(record_id, ("value", "item", "file")))
+#: What an element of a list of seqs takes.
+_SEQ_BYTES = 40
+
+
+class Frozen(NamedTuple):
+    """A message that has been decoded and validated once."""
+
+    key: bytes
+    kind: type[BaseMessage]
+    state: bytes
+
+    def thaw(self) -> BaseMessage:
+        message = self.kind.__new__(self.kind)
+        message.__setstate__(marshal.loads(self.state))
+        return message
+
+
+def freeze(key: bytes, message: BaseMessage) -> Frozen | None:
+    """Returns None if a field holds an instance of a class."""
+    try:
+        return Frozen(key, type(message), marshal.dumps(message.__getstate__()))
+    except ValueError:
+        return None
+
+
+class Snapshot(NamedTuple):
+    """A thread at one version. A reader fetches the entries that it lacks."""
+
+    incarnation: tuple[str | None, str | None]
+    version: int
+    live: tuple[Entry, ...]
+    lists: tuple[StoredList, ...]
+    #: The record of the latest root checkpoint, if the thread has one.
+    latest: bytes | None
+    #: That checkpoint is known to have no pending writes.
+    is_settled: bool
+    #: Marshaled entries of the log, by seq.
+    entries: Mapping[int, bytes]
+    messages: Mapping[int, Frozen]
+
+    def size(self) -> int:
+        """Estimates the bytes of memory."""
+        texts = sum(map(len, self.entries.values())) + len(self.latest or b"")
+        texts += sum(len(one.state) for one in self.messages.values())
+        texts += sum(len(str(one.id)) for one in self.live)
+        objects = len(self.entries) + 2 * (len(self.messages) + len(self.live) + len(self.lists))
+        seqs = sum(len(one.seqs) for one in self.lists)
+        return texts + OVERHEAD * (objects + 8) + _SEQ_BYTES * seqs
+
+    def extended(self, appended: Sequence[Message], settled: str | None) -> Snapshot:
+        """Returns a copy with further entries, which have their seqs.
+
+        `settled` is the id of a checkpoint among them that no earlier write belongs to.
+        """
+        entries = dict(self.entries)
+        latest, is_settled = self.latest, self.is_settled
+        for entry in appended:
+            if entry["role"] != ROLE or entry["id"] in _REFERRED:
+                entries[entry["seq"]] = marshal.dumps(plain(entry))
+            elif entry["id"] == _ROOT_CHECKPOINTS:
+                latest = marshal.dumps(plain(entry))
+                is_settled = entry["checkpoint"] == settled
+            elif latest and "task" in entry:
+                # The writes of a task may be stored after the checkpoint that follows them.
+                own_writes = record_id("writes", "", marshal.loads(latest)["checkpoint"])
+                is_settled = is_settled and entry["id"] != own_writes
+        return self._replace(entries=entries, latest=latest, is_settled=is_settled)

@@ -1,0 +1,280 @@
+"""The savers of one client share what they know about threads, and each call is one request."""
+
+import asyncio
+import contextlib
+import random
+import time
+import unittest
+import uuid
+from collections.abc import Iterator
+from typing import Any
+from unittest import mock
+
+import httpx
+from graphs import chat_graph, mixed_graph, new_thread
+from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage
+from langgraph.checkpoint.base import empty_checkpoint
+from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
+from langgraph.types import Command
+from stage import URLS
+from test_langgraph import random_step
+
+from fastpaca import AsyncClient, Client, FastpacaError, _transport, _windows
+from fastpaca._blocking import Blocking
+from fastpaca._request import Request
+from fastpaca._transport import Transport
+from fastpaca.langgraph import FastpacaSaver, _reader
+
+
+@contextlib.contextmanager
+def sent() -> Iterator[list[Request]]:
+    requests: list[Request] = []
+    call = Transport.call
+
+    def noted(transport: Transport, request: Request, *args: Any) -> Any:
+        requests.append(request)
+        return call(transport, request, *args)
+
+    with mock.patch.object(Transport, "call", noted):
+        yield requests
+
+
+def held_by(client: Client) -> str:
+    return repr(client._core._transport.windows._windows)
+
+
+class Case(unittest.TestCase):
+    def setUp(self) -> None:
+        self.client = self.open()
+        self.cold = self.open(window_cache_bytes=0)
+        self.config = new_thread()
+        self.thread_id = self.config["configurable"]["thread_id"]
+        self.id = FastpacaSaver(self.client).context_id(self.thread_id)
+
+    def open(self, **options: Any) -> Client:
+        client = Client(URLS, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def ask(self, message: Any, client: Any = None, **options: Any) -> list[str]:
+        """Is one request of an application, with a saver of its own."""
+        graph = chat_graph(FastpacaSaver(client or self.client, **options))
+        state = graph.invoke({"messages": [message]}, self.config)
+        return [one.content for one in state["messages"]]
+
+    def read(self, client: Client, config: Any = None) -> Any:
+        return FastpacaSaver(client).get_tuple(config or self.config)
+
+    def assert_cache_is_right(self) -> None:
+        self.assertEqual(self.read(self.client), self.read(self.cold))
+
+
+class Requests(Case):
+    def test_each_call_is_one_request(self) -> None:
+        with sent() as requests:
+            self.ask("first")
+        self.assertEqual(len(requests), 8, "two more create the thread")
+        for _ in range(3):
+            with sent() as requests:
+                self.ask("next")
+            self.assertEqual([one.method for one in requests], ["GET"] + ["POST"] * 5)
+        live = [one["content"] for one in self.cold.context(self.id).messages()]
+        self.assertEqual(live, ["first", "Yes."] + ["next", "Yes."] * 3)
+        self.assert_cache_is_right()
+
+    def test_only_new_messages_are_decoded(self) -> None:
+        for _ in range(3):
+            self.ask("Hi")
+        with mock.patch.object(_reader, "decode", wraps=_reader.decode) as decode:
+            self.assertEqual(len(self.ask("Hi")), 8)
+        self.assertEqual(decode.call_count, 2)
+
+    def test_a_server_that_ignores_log_only(self) -> None:
+        call, ignored_in = Transport.call, _transport.ignored_in
+
+        def renamed(transport: Transport, request: Request, *args: Any) -> Any:
+            path = request.path.replace("log_only=", "unknown=")
+            return call(transport, request._replace(path=path), *args)
+
+        def as_ignored(request: Request, response: httpx.Response) -> list[str]:
+            if "unknown=" in request.path:
+                self.assertEqual(response.headers["x-fastpaca-ignored"], "unknown")
+                response.headers["x-fastpaca-ignored"] = "log_only"
+            path = request.path.replace("unknown=", "log_only=")
+            names = ignored_in(request._replace(path=path), response)
+            self.assertEqual(names, [])
+            return names
+
+        with (
+            mock.patch.object(Transport, "call", renamed),
+            mock.patch.object(_transport, "ignored_in", as_ignored),
+        ):
+            self.ask("a")
+            self.ask("b")
+        live = [one["content"] for one in self.cold.context(self.id).messages()]
+        self.assertEqual(live, ["a", "Yes.", "b", "Yes."])
+        self.assert_cache_is_right()
+
+    def test_savers_of_an_asyncio_client_share_connections(self) -> None:
+        client = AsyncClient(URLS)
+        with mock.patch.object(
+            Blocking, "connection", autospec=True, side_effect=Blocking.connection
+        ) as connection:
+            for user in ("u7", "u8", "u7"):
+                self.assertIsNone(self.read(client.for_owner({"user": user})))
+            self.assertEqual(connection.call_count, 1)
+            asyncio.run(client.close())
+            self.read(client)
+            self.assertEqual(connection.call_count, 2)
+
+
+class Contents(Case):
+    def test_it_equals_the_store_after_random_steps(self) -> None:
+        for number in range(30):
+            rng = random.Random(number)
+            graph = mixed_graph(FastpacaSaver(self.cold if number % 7 == 6 else self.client))
+            method, *arguments = random_step(rng, number, graph, self.config)
+            durability = rng.choice(["async", "sync", "exit"])
+            options = {"durability": durability} if method == "invoke" else {}
+            getattr(graph, method)(*arguments, **options)
+            self.assert_cache_is_right()
+
+    def test_pending_writes_of_its_own_checkpoint(self) -> None:
+        mixed_graph(FastpacaSaver(self.client)).invoke({"messages": ["tools confirm"]}, self.config)
+        self.assertTrue(self.read(self.client).pending_writes)
+        self.assert_cache_is_right()
+        mixed_graph(FastpacaSaver(self.client)).invoke(Command(resume="yes"), self.config)
+        self.assert_cache_is_right()
+
+    def test_writes_that_precede_their_checkpoint(self) -> None:
+        for in_run in (False, True):
+            self.ask("Hi")
+            saver, checkpoint = FastpacaSaver(self.client), empty_checkpoint()
+            given = {**self.config["configurable"], **({"__pregel_runtime": 1} if in_run else {})}
+            saver.get_tuple({"configurable": given})
+            early = {"configurable": {**given, "checkpoint_id": checkpoint["id"]}}
+            saver.put_writes(early, [("notes", 1)], "task")
+            saver.put({"configurable": given}, checkpoint, {"source": "loop", "step": 9}, {})
+            self.assertEqual(self.read(self.client).pending_writes, [("task", "notes", 1)])
+
+    def test_a_request_changes_only_its_own_objects(self) -> None:
+        question = HumanMessage([{"type": "text", "text": "Hi"}], additional_kwargs={"a": [1]})
+        self.ask(question)
+        question.content[0]["text"] = "changed"
+        for _ in range(3):  # as written, as decoded, and as restored from that
+            found = self.read(self.client)
+            self.assertEqual(found, self.read(self.cold))
+            first, reply = found.checkpoint["channel_values"]["messages"]
+            first.content[0]["text"] = reply.content = "changed"
+            first.additional_kwargs["a"].append(2)
+            found.checkpoint["channel_versions"].clear()
+
+    def test_edits_and_removals(self) -> None:
+        def edit(messages: list[Any]) -> Any:
+            messages[0].content += "!"
+            return messages[0]
+
+        self.ask("a")
+        self.ask(HumanMessage("b", id="b"))
+        for reply in (edit, lambda _: RemoveMessage("b"), edit):
+            graph = chat_graph(FastpacaSaver(self.client), reply)
+            graph.invoke({"messages": ["c"]}, self.config, durability="sync")
+            self.assert_cache_is_right()
+        self.assertEqual(self.ask("d", self.cold)[:3], ["a!!", "Yes.", "Yes."])
+
+    def test_another_client_purges_any_entry(self) -> None:
+        """The messages of another channel are records, which are not in the live view."""
+        chat = self.cold.context(self.id)
+        for key in ("messages", "other"):
+            FastpacaSaver(self.cold).delete_thread(self.thread_id)
+            for n in range(3):
+                self.ask(f"SECRET {n}", messages_key=key)
+            log = chat.messages(live=False)
+            first = next(one for one in log if one["role"] == "user" or one["id"] == '["item"]')
+            chat.purge_message(first["seq"])
+            self.assertNotIn("SECRET 0", repr(self.read(self.client)))
+            self.assertNotIn("SECRET 0", held_by(self.client))
+
+    def test_a_purge_between_a_write_and_its_retry(self) -> None:
+        self.ask(HumanMessage("SECRET", id="m1"))
+        saver, call = FastpacaSaver(self.client), Transport.call
+        config = saver.get_tuple(self.config).config
+
+        async def repeated(transport: Transport, request: Request, *args: Any) -> Any:
+            if "log_only" in request.path:
+                await call(transport, request, *args)
+                self.cold.context(self.id).purge_message("m1")
+            return await call(transport, request, *args)
+
+        with mock.patch.object(Transport, "call", repeated):
+            saver.put_writes(config, [("notes", 1)], "task")
+        self.assertNotIn("SECRET", repr(self.read(self.client)))
+
+
+class Limits(Case):
+    def test_a_purge_or_a_deletion_empties_it(self) -> None:
+        owned, chat = self.client.for_owner({"user": "u7"}), self.client.context(self.id)
+        for erase in (
+            lambda: chat.purge_message("m1"),
+            lambda: FastpacaSaver(owned).delete_thread(self.thread_id),
+            chat.purge,
+            chat.delete,
+        ):
+            self.ask(HumanMessage("SECRET", id="m1"), owned)
+            self.assertIn("SECRET", held_by(self.client))
+            erase()
+            self.assertNotIn("SECRET", held_by(self.client))
+
+    def test_a_purge_overtakes_a_read(self) -> None:
+        self.ask(HumanMessage("SECRET", id="m1"), self.cold)
+        parts = _reader.Reader.parts
+
+        def late(reader: _reader.Reader) -> Any:
+            self.client.context(self.id).purge_message("m1")
+            return parts(reader)
+
+        with mock.patch.object(_reader.Reader, "parts", late):
+            self.assertIn("SECRET", repr(self.read(self.client)))
+        self.assertNotIn("SECRET", held_by(self.client))
+
+    def test_age(self) -> None:
+        self.ask("SECRET")
+        later = mock.Mock(monotonic=lambda: time.monotonic() + _windows.MAX_AGE)
+        with mock.patch.object(_windows, "time", later):
+            self.read(self.client, new_thread())
+        self.assertNotIn("SECRET", held_by(self.client))
+
+    def test_nothing_is_kept_without_a_cache_or_with_a_custom_serializer(self) -> None:
+        self.ask("a", self.cold)
+        self.ask("b", serde=JsonPlusSerializer(pickle_fallback=True))
+        self.assertEqual([held_by(self.cold), held_by(self.client)], ["OrderedDict()"] * 2)
+
+    def test_many_threads_of_many_users(self) -> None:
+        limit, run = 100_000, uuid.uuid4()
+        client = self.open(window_cache_bytes=limit)
+        cache = client._core._transport.windows
+        threads = [(f"u{n % 12}", f"{run}-{n}") for n in range(36)]
+        asked: dict[str, list[str]] = {id: [] for _, id in threads}
+        rng = random.Random(1)
+
+        def graph_of(user: str) -> Any:
+            saver = FastpacaSaver(client.for_owner({"user": user}))
+            return chat_graph(saver, lambda messages: AIMessage(messages[-1].content))
+
+        for user, id in threads + rng.choices(threads, k=36):
+            config = {"configurable": {"thread_id": id}}
+            question = f"{user} {id} {len(asked[id])} " + "word " * 200
+            asked[id] += [question, question]
+            state = graph_of(user).invoke({"messages": [question]}, config)
+            self.assertEqual([one.content for one in state["messages"]], asked[id])
+            self.assertEqual(graph_of("eve").get_state(config).values, {})
+            snapshots = [one.value for one in cache._windows.values()]
+            texts = sum(len(text) for one in snapshots for text in one.entries.values())
+            texts += sum(len(each.state) for one in snapshots for each in one.messages.values())
+            self.assertTrue(0 < texts < cache._size <= limit, (texts, cache._size))
+        self.assertTrue(1 < len(cache._windows) < len(threads))
+        self.assertRaises(FastpacaError, graph_of("eve").invoke, {"messages": ["Hi"]}, config)
+        for (owner_and_id, _), held in cache._windows.items():
+            user = next(user for user, id in threads if owner_and_id.endswith(id))
+            self.assertIn(f'"{user}"', owner_and_id)
+            self.assertIn(f"{user} {run}", repr(held))
