@@ -1070,7 +1070,7 @@ export interface components {
                 [key: string]: unknown;
             };
         };
-        /** @description contexts or metadata, not both. */
+        /** @description contexts or metadata, not both. With the header X-Fastpaca-Owner, one id in contexts shares that existing chat with the scope view, until it is purged, and while it has the owner and any metadata given here. */
         NewToken: {
             /** @description Ids of the contexts that the token is for. They need not exist yet. */
             contexts?: string[];
