@@ -40,22 +40,25 @@ func BenchmarkListOfAnOwner(b *testing.B) {
 	}
 	perChat := float64(heap()-before) / chats
 
-	for name, order := range map[string]ListOrder{"updated_at": ByUpdated, "last_message_at": ByMessage} {
-		b.Run(name, func(b *testing.B) {
-			q := &ListQuery{Pairs: []Pair{owner}, Status: ActiveOnly, Order: order, Descending: true}
-			began := cpuTime(b)
-			for b.Loop() {
-				s := selection{q: q, keep: page}
-				for _, m := range machines {
-					s.search(&m.Reader)
-				}
-				s.cut()
-				if len(s.found) != page {
-					b.Fatalf("found %d chats", len(s.found))
-				}
-			}
-			b.ReportMetric(float64(cpuTime(b)-began)/float64(b.N), "cpu-ns/op")
-			b.ReportMetric(perChat, "catalog-B/chat")
-		})
+	selectPage := func(order ListOrder) (cpuNs float64) {
+		began := cpuTime(b)
+		q := &ListQuery{Pairs: []Pair{owner}, Status: ActiveOnly, Order: order, Descending: true}
+		s := selection{q: q, keep: page}
+		for _, m := range machines {
+			s.search(&m.Reader)
+		}
+		s.cut()
+		require.Len(b, s.found, page)
+		return float64(cpuTime(b) - began)
 	}
+	// The orders alternate, so that both meet the same load on the machine's caches.
+	var byUpdated, byMessage float64
+	for b.Loop() {
+		byUpdated += selectPage(ByUpdated)
+		byMessage += selectPage(ByMessage)
+	}
+	b.ReportMetric(byUpdated/float64(b.N), "updated-cpu-ns")
+	b.ReportMetric(byMessage/float64(b.N), "message-cpu-ns")
+	b.ReportMetric(byMessage/byUpdated, "ratio")
+	b.ReportMetric(perChat, "catalog-B/chat")
 }
