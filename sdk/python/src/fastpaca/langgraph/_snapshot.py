@@ -26,6 +26,8 @@ _ROOT_CHECKPOINTS = record_id("checkpoints", "")
 _REFERRED = frozenset(map(record_id, ("value", "item", "file")))
 #: What an element of a list of seqs takes.
 _SEQ_BYTES = 40
+#: What an empty snapshot takes.
+_EMPTY_BYTES = 1024
 
 
 class Frozen(NamedTuple):
@@ -63,15 +65,21 @@ class Snapshot(NamedTuple):
     #: Marshaled entries of the log, by seq.
     entries: Mapping[int, bytes]
     messages: Mapping[int, Frozen]
+    #: What `live`, `entries` and `messages` take. Writes add to it, and so need not count again.
+    content_bytes: int = 0
+
+    def measured(self) -> Snapshot:
+        """Returns a copy with `content_bytes`."""
+        texts = sum(map(len, self.entries.values()))
+        texts += sum(len(one.state) for one in self.messages.values())
+        texts += sum(len(str(one.id)) for one in self.live)
+        objects = len(self.entries) + 2 * (len(self.messages) + len(self.live))
+        return self._replace(content_bytes=texts + OVERHEAD * objects)
 
     def size(self) -> int:
         """Estimates the bytes of memory."""
-        texts = sum(map(len, self.entries.values())) + len(self.latest or b"")
-        texts += sum(len(one.state) for one in self.messages.values())
-        texts += sum(len(str(one.id)) for one in self.live)
-        objects = len(self.entries) + 2 * (len(self.messages) + len(self.live) + len(self.lists))
-        seqs = sum(len(one.seqs) for one in self.lists)
-        return texts + OVERHEAD * (objects + 8) + _SEQ_BYTES * seqs
+        lists = sum(2 * OVERHEAD + _SEQ_BYTES * len(one.seqs) for one in self.lists)
+        return _EMPTY_BYTES + self.content_bytes + lists + len(self.latest or b"")
 
     def extended(self, appended: Sequence[Message], settled: str | None) -> Snapshot:
         """Returns a copy with further entries, which have their seqs.
@@ -79,10 +87,13 @@ class Snapshot(NamedTuple):
         `settled` is the id of a checkpoint among them that no earlier write belongs to.
         """
         entries = dict(self.entries)
-        latest, is_settled = self.latest, self.is_settled
+        latest, is_settled, size = self.latest, self.is_settled, self.content_bytes
         for entry in appended:
             if entry["role"] != ROLE or entry["id"] in _REFERRED:
-                entries[entry["seq"]] = marshal.dumps(plain(entry))
+                text = marshal.dumps(plain(entry))
+                entries[entry["seq"]] = text
+                # A message is also in `live`.
+                size += len(text) + len(entry.get("id", "")) + 3 * OVERHEAD
             elif entry["id"] == _ROOT_CHECKPOINTS:
                 latest = marshal.dumps(plain(entry))
                 is_settled = entry["checkpoint"] == settled
@@ -90,4 +101,6 @@ class Snapshot(NamedTuple):
                 # The writes of a task may be stored after the checkpoint that follows them.
                 own_writes = record_id("writes", "", marshal.loads(latest)["checkpoint"])
                 is_settled = is_settled and entry["id"] != own_writes
-        return self._replace(entries=entries, latest=latest, is_settled=is_settled)
+        return self._replace(
+            entries=entries, latest=latest, is_settled=is_settled, content_bytes=size
+        )
