@@ -37,4 +37,5 @@ func TestRestoredMessages(t *testing.T) {
 	require.NoError(t, server.Start(nil))
 	saver := filepath.Join(installRelease(t, dir, "1acf861"), "node_modules/@fastpaca/fastpaca/dist/langgraph.js")
 	t.Log(node(t, dir, append(server.Env(), "RELEASED_SAVER="+saver), "langgraph/restored.test.js"))
+	t.Log(node(t, dir, append(server.Env(), "RELEASED_SAVER="+saver, "NO_CACHE=1"), "langgraph/restored.test.js"))
 }

@@ -22,8 +22,12 @@ func TestNodeSuites(t *testing.T) {
 		"langgraph/budget.test.js", "agents/budget.test.js", "client/calls.test.js", "client/turn.test.js",
 		"client/formats.test.js", "released/load.test.js", "agents/window.test.js", "client/owner.test.js",
 		"agents/resent.test.js", "client/for-owner.test.js", "langgraph/fork.test.js", "langgraph/old-files.test.js",
-		"ai/old-files.test.js",
+		"ai/old-files.test.js", "langgraph/cache.test.js",
 	} {
 		t.Run(file, func(t *testing.T) { t.Log(node(t, dir, append(server.Env(), "FIXTURE="+fixture), file)) })
+	}
+	// The savers of one client share threads, which would hide a fault in loading them.
+	for _, file := range []string{"langgraph/seeded.test.js", "langgraph/thread.test.js", "langgraph/purge.test.js", "langgraph/fork.test.js"} {
+		t.Run("no cache/"+file, func(t *testing.T) { t.Log(node(t, dir, append(server.Env(), "NO_CACHE=1"), file)) })
 	}
 }

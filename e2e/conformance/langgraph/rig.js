@@ -4,7 +4,8 @@ import { MessagesAnnotation, START, StateGraph } from '@langchain/langgraph';
 import { createClient } from '@fastpaca/fastpaca';
 
 export const baseUrl = process.env.FASTPACA_URL;
-export const client = createClient({ baseUrl });
+/** With NO_CACHE, each new saver reads its thread from the server, as one in another process does. */
+export const client = createClient({ baseUrl, windowCacheBytes: process.env.NO_CACHE ? 0 : undefined });
 export const newThread = more => ({ configurable: { thread_id: crypto.randomUUID(), ...more } });
 export const contextOf = (saver, thread) => client.conversation(saver.contextId(thread.configurable.thread_id));
 export const texts = messages => messages.map(({ content }) => content);

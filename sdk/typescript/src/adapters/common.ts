@@ -7,6 +7,7 @@ import { stringify } from '../json.js';
 import { CONFIG, type Names } from '../option-names.js';
 import { Transport, environment, type FastpacaClientConfig } from '../transport.js';
 import type { AppendBatchResponse, ContextConfig, ContextWindow, Owner, TurnRecord } from '../types.js';
+import type { Slot } from '../window-cache.js';
 
 /**
  * An adapter takes a client that you have, or the settings for one of its own. `baseUrl` and
@@ -54,6 +55,12 @@ export function checksOf(holder: FastpacaClient | Context): Checks {
 /** Gives the adapters the transport of a conversation, which is no part of the public API. */
 export function transportOf(context: Context): Transport {
   return context['transport'];
+}
+
+/** Returns a slot in the window cache for this client, owner and conversation, unless the cache is off. */
+export function slotOf<T>(context: Context, kind: string): Slot<T> | undefined {
+  const transport = realTransportOf(context);
+  return transport?.windows.slot(transport.urlOf(`/contexts/${encodeURIComponent(context.id)}`), kind, transport.identity);
 }
 
 /** Runs a task that stores a reply. Under overload, all its calls to the conversation go before new turns. */

@@ -53,6 +53,8 @@ export interface LiveEntry {
   seq: number;
   id?: string;
   key?: string;
+  /** The key of the stored form, if `key` has become that of the restored message. */
+  storedKey?: string;
   /** Another program wrote it. */
   foreign?: boolean;
   /** Windows lack the tool calls that its key has. Clients up to 0.8 stored calls without text in that way. */

@@ -5,16 +5,16 @@ import type { Entry } from './records.js';
 /** The purged messages of one thread. A key has the message's text, so only its digest is kept. */
 export class PurgedMessages {
   private readonly ids = new Set<string | undefined>();
-  /** Each digest leads to those of both keys of its message. */
+  /** Each digest leads to those of all keys of its message. */
   private readonly digests = new Map<string, string[]>();
 
-  /** Notes a message by its stored key and by the key that it has once restored. A run may hold either. */
-  async add(key: string, restored: string): Promise<void> {
+  /** Notes a message by its stored key and by those that it has once restored. A run may hold any of them. */
+  async add(key: string, ...restored: string[]): Promise<void> {
     const { id } = JSON.parse(key) as Entry;
     // Without an id, a purged message cannot be told from a new one with the same text.
     if (!id) return;
     this.ids.add(id);
-    const digests = [await sha256(key), await sha256(restored)];
+    const digests = await Promise.all([key, ...restored].map(sha256));
     for (const digest of digests) this.digests.set(digest, digests);
   }
 

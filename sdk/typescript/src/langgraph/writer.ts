@@ -65,8 +65,8 @@ export class CheckpointWriter {
     return isConversation && isMessageList(value) ? this.values.snapshotList(value) : this.values.snapshot(value);
   }
 
-  /** Stores the checkpoint, and returns its record. */
-  async write(prepared: Prepared, settings: () => ContextConfig): Promise<CheckpointRecord> {
+  /** Stores the checkpoint, and returns its record. `writes` add the records of tasks to the same request. */
+  async write(prepared: Prepared, settings: () => ContextConfig, writes: readonly (() => Promise<void>)[]): Promise<CheckpointRecord> {
     const { thread } = this;
     const { namespace, parent } = this.place;
     const { checkpoint, parts, conversation } = prepared;
@@ -79,6 +79,7 @@ export class CheckpointWriter {
       this.isNewest = !older && checkpoint.id > thread.hookCheckpoint;
       const copied = namespace === '' ? await lastCopyIn(thread) : 0;
       if (conversation && this.isNewest) await thread.show(conversation);
+      for (const addWrites of writes) await addWrites();
       const values = await this.storeValues(prepared);
       stored = this.add({ parts, namespace, checkpoint: checkpoint.id, parent, values, unordered: older || latest?.unordered, copied: copied || undefined });
       // A thread that is copied from another saver arrives newest first. Its last record must still
@@ -97,7 +98,7 @@ export class CheckpointWriter {
   private add({ parts, namespace, checkpoint, parent, values, unordered, copied }: Omit<CheckpointRecord, 'seq' | 'role'>): CheckpointRecord {
     const added = record(idOf('checkpoints', namespace), parts, { namespace, checkpoint, parent, values, unordered, copied });
     const stored = { ...added, seq: this.thread.addRecord(added) } as CheckpointRecord;
-    this.thread.rememberCheckpoint(stored);
+    this.thread.noteAdded(stored);
     return stored;
   }
 

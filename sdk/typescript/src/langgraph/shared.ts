@@ -1,0 +1,55 @@
+/**
+ * Passes a thread from the saver of one request to that of the next, through the client's window cache.
+ * Savers share no queue and nothing that changes. Each asks the server before it uses a copy.
+ */
+import { slotOf } from '../adapters/common.js';
+import type { Context } from '../context.js';
+import { incarnationOf } from '../pin.js';
+import type { ContextInfo } from '../types.js';
+import { sizeOf, type Slot } from '../window-cache.js';
+import type { LiveEntry, List } from './diff.js';
+import type { Latest } from './head.js';
+import type { Entry } from './records.js';
+
+/** What a message takes beside its text, in both forms and in a list. */
+const MESSAGE_OVERHEAD = 256;
+
+/** A thread at one version. */
+export interface ThreadCopy {
+  readonly version: number;
+  readonly live: readonly Readonly<LiveEntry>[];
+  /** For each of `live`, the parsed form of its key if that is known. */
+  readonly parsed: readonly (Entry | undefined)[];
+  readonly latest: Latest | undefined;
+  /** The lists that `latest` names. */
+  readonly lists: readonly List[];
+}
+
+/** The place of one thread in the cache. Create it before the thread's info is read: after a purge it stores nothing. */
+export class SharedThread {
+  private readonly slot: Slot<{ incarnation: string; copy: ThreadCopy }> | undefined;
+  private incarnation: string | undefined;
+
+  constructor(context: Context) {
+    this.slot = slotOf(context, 'thread');
+  }
+
+  /** Returns the copy if it is of the thread that `info` describes, and otherwise drops it. */
+  match(info: ContextInfo | undefined): ThreadCopy | undefined {
+    // A token that may not read checkpoints gets no incarnation.
+    this.incarnation = info?.status === 'active' ? incarnationOf(info) : undefined;
+    const held = this.slot?.get();
+    if (held && held.incarnation === this.incarnation && held.copy.version === info?.version) return held.copy;
+    this.slot?.clear();
+    return undefined;
+  }
+
+  store(copy: ThreadCopy): void {
+    const { slot, incarnation } = this;
+    if (!slot || !incarnation) return;
+    let size = sizeOf(copy.latest);
+    for (const { key = '' } of copy.live) size += MESSAGE_OVERHEAD + 2 * key.length;
+    for (const { seqs } of copy.lists) size += 8 * seqs.length;
+    slot.set({ incarnation, copy }, size);
+  }
+}
