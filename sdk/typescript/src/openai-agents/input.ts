@@ -4,11 +4,20 @@ import { canonical } from '../adapters/common.js';
 import { estimate, fit, type Kind, type Measure } from '../adapters/fit.js';
 import { countOf } from './resent.js';
 import { responsesForm } from './responses.js';
+import { copyOf } from '../window-cache.js';
 
 /** The input of a model call, as `callModelInputFilter` gets and returns it. */
 export interface ModelInput {
   input: AgentInputItem[];
   instructions?: string;
+}
+
+/** Returns a function that makes the `RunStart` on its first call. */
+export function lazyRunStart(items: readonly AgentInputItem[], tokens: number): () => RunStart {
+  // The application may change the items before then.
+  const read = copyOf(items) as AgentInputItem[];
+  let start: RunStart | undefined;
+  return () => (start ??= new RunStart(read, tokens));
 }
 
 /** The window with which a run began. */
