@@ -26,7 +26,7 @@
  *
  * ## Records
  *
- * A record has `"role":"langgraph"` and `"token_count":0`. The saver appends the records of one call and then removes
+ * A record has `"role":"langgraph"` and `"token_count":0`. The saver appends records with `log_only`, or else removes
  * them from the live view with a rewrite. They stay in the log, where `GET .../messages/{id}?all=true` finds them. The
  * id is a compact JSON array.
  *
