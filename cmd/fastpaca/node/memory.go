@@ -29,6 +29,15 @@ func (s *settings) planMemory(total int64) {
 	}
 }
 
+// maxCommandBytes returns the size of the largest command. By default it does not depend on this node's memory:
+// a leader has to store, and to fork, what a larger node has accepted.
+func (s *settings) maxCommandBytes() int {
+	if s.maxBodySet {
+		return s.maxBodyBytes + commandSlack
+	}
+	return httpd.LargestBodyBytes + commandSlack
+}
+
 // modelBodyBytes returns httpd.Config.ModelBodyBytes. A turn holds several copies of its request, so the
 // limit follows that of other bodies only if the operator has chosen it.
 func (s *settings) modelBodyBytes() int {

@@ -77,6 +77,7 @@ func TestBodyLimits(t *testing.T) {
 		require.NoError(t, err)
 		cfg.planMemory(c.total << 20)
 		require.Equal(t, [2]int{c.body << 20, c.model << 20}, [2]int{cfg.maxBodyBytes, cfg.modelBodyBytes()}, "%+v", c)
+		require.Equal(t, c.body > 1, cfg.maxCommandBytes() > 16<<20, "%+v", c)
 	}
 }
 
