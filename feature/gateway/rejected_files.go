@@ -44,6 +44,8 @@ type fileRetries struct {
 	blamedBy string
 	// acquitted says that this error came again without them.
 	acquitted bool
+	// dropsUnanswered says that named has the result of unansweredFiles.
+	dropsUnanswered bool
 	// newestOlder is the hash of the last file that dropsAll has replaced.
 	newestOlder uint64
 	// sentAgain says that the newest question has a file that the model is remembered to reject.
@@ -83,6 +85,14 @@ func (t *pendingTurn) withoutRejectedFiles(fields jsonscan.Fields, list string) 
 			rejected = append(rejected, f)
 		}
 	}
+	if t.files.dropsUnanswered {
+		unanswered := unansweredFiles(t.input)
+		for _, f := range newest {
+			if slices.Contains(unanswered, f.hash()) {
+				rejected = append(rejected, f)
+			}
+		}
+	}
 	t.files.sentAgain = slices.ContainsFunc(newest, func(f file) bool { return remembered[f.hash()] })
 	if len(rejected) == 0 {
 		return fields
@@ -108,7 +118,10 @@ func (x *exchange) dropBlamedFiles() bool {
 	if t.files.blamedBy != "" && t.files.blamedBy == reason && t.blindRetries == 0 {
 		t.files.dropsAll, t.files.blamedBy, t.files.acquitted = false, "", true
 	}
-	if t.files.dropsAll || t.files.acquitted {
+	if t.files.acquitted {
+		return x.dropUnansweredFiles()
+	}
+	if t.files.dropsAll {
 		return false
 	}
 	older, _ := splitFiles(x.sentMessages(), t.input)
@@ -122,10 +135,30 @@ func (x *exchange) dropBlamedFiles() bool {
 		return true
 	}
 	speaksOfFiles := len(named) > 0 || fileWord.MatchString(blame.text)
-	if !speaksOfFiles || !x.dropFiles() {
+	if !speaksOfFiles {
 		return false
 	}
+	if !x.dropFiles() {
+		return x.dropUnansweredFiles()
+	}
 	t.files.blamedBy = reason
+	return true
+}
+
+// dropUnansweredFiles follows an error about a file that is no older one. A chat UI resends the question
+// that has failed with it, before the next one. It reports whether the request changes.
+func (x *exchange) dropUnansweredFiles() bool {
+	// The messages may also be one question. After other statuses, its error costs no history, and is passed on.
+	if !slices.Contains(blamesRequest, failureStatus(x.status, x.failure)) {
+		return false
+	}
+	files := &x.turn.files
+	unanswered := unansweredFiles(x.turn.input)
+	if files.dropsUnanswered || len(unanswered) == 0 {
+		return false
+	}
+	files.dropsUnanswered = true
+	files.named = append(files.named, unanswered...)
 	return true
 }
 

@@ -341,3 +341,49 @@ func TestFileOfTenMegabytesIsStored(t *testing.T) {
 		}
 	})
 }
+
+func TestResentQuestionWithARejectedFileCostsOnlyThat(t *testing.T) {
+	const good = "https://files.invalid/good.png"
+	bad := pngOf(100, 300)
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for _, mode := range []string{"append", "auto", "full", "record"} {
+			for n, first := range []doc{withParts(imagePart(chat, good)), user("Hello.")} {
+				for _, path := range testnode.Paths {
+					if n == 0 {
+						first = withParts(imagePart(path, good))
+					}
+					g.Intercept(nil)
+					c := &chatClient{rig: g, path: path, id: fmt.Sprint(mode, n, len(path)), mode: mode, model: "m"}
+					c.send(new(int), first)
+					c.send(new(int), user("Second question."))
+					rejections := g.rejectFile(path, bad, rejection{status: 400, text: "unsupported image"})
+					failing := withParts(inlineImage(path, bad))
+					res, _ := c.send(rejections, failing)
+					require.Equal(t, http.StatusBadRequest, res.Status, c.id)
+
+					for turn, input := range [][]doc{{failing, user("Never mind.")}, {user("And now?")}} {
+						res, failed := c.send(rejections, input...)
+						require.Equal(t, http.StatusOK, res.Status, res.Text)
+						require.Equal(t, "1", res.Header.Get(filesLeftOut), c.id)
+						require.Contains(t, c.body(), "Second question.", c.id)
+						require.Equal(t, n == 0, strings.Contains(c.body(), good), c.id)
+						require.Equal(t, turn == 0, failed > 0, c.id)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestErrorPageOfAProxyCostsNoFile(t *testing.T) {
+	const good = "https://files.invalid/good.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		c := &chatClient{rig: g, path: chat, id: "c", mode: "append", model: "m"}
+		c.send(new(int), withParts(imagePart(chat, good)))
+		g.Next(testnode.FailWith(502, `<html><script>document.getElementById("x")</script></html>`))
+		res, _ := c.send(new(int), user("Well?"))
+		require.Equal(t, http.StatusBadGateway, res.Status)
+		c.send(new(int), user("Well?"))
+		require.Contains(t, c.body(), good)
+	})
+}
