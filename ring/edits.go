@@ -225,6 +225,7 @@ func (e *Edits) Back(place, n uint64) uint64 {
 	if !inRange {
 		i = min(i, len(e.Away)+1) - 1
 	}
+	// Bounded: it returns after the oldest range.
 	for ; ; i-- {
 		var r Range
 		if i >= 0 {
