@@ -33,7 +33,7 @@ export class Provider {
   #rules = [];
   #claude = Object.assign(new Claude(1), { words: () => '', callsTool: () => this.#takeCall() });
 
-  reject(file, status = 400, error = { message: 'Could not process the request.' }) {
+  reject(file, status = 400, error = { message: 'Could not process the file.' }) {
     this.#rules.push({ mark: markOf(file), status, error });
   }
 
@@ -178,6 +178,16 @@ export function testRules(name, adapter) {
       assert.deepEqual([chat.provider.notes, (await chat.record()).files_left_out, chat.warnings], [0, undefined, []]);
     });
   }
+
+  test(`${name}: an error that does not speak of files is remembered only if it comes again`, async () => {
+    const chat = await withExpiredLink(adapter, 403, { message: 'Forbidden.' });
+    assert.equal(await chat.ask('Well?'), 2);
+    chat.provider.acceptAll();
+    await chat.ask('And now?');
+    assert.equal(chat.provider.notes, 0);
+    chat.provider.reject(link, 403, { message: 'Forbidden.' });
+    assert.deepEqual([await chat.ask('One.'), await chat.ask('Two.'), await chat.ask('Three.')], [2, 2, 1]);
+  });
 
   test(`${name}: two bad files, of which each error names one`, async () => {
     const chat = new Chat(adapter);

@@ -58,7 +58,7 @@ class Chat:
         self.result = None  # the file that the tool returns
 
     def reject(self, file, status=400, error=None):
-        self.rules.append((mark_of(file), status, error or {"message": "Could not process it."}))
+        self.rules.append((mark_of(file), status, error or {"message": "Could not process the file."}))
 
     def respond(self, request):
         body = request.content.decode()
@@ -202,6 +202,17 @@ class OldFiles(unittest.TestCase):
         chat.reject({"id": "file-17"}, 404, {"message": "No such File object: file-17"})
         self.assert_fails(chat, "And this?", {"id": "file-17"})
         self.assertEqual(len(chat.bodies), 2)
+
+    def test_an_error_that_does_not_speak_of_files_is_remembered_only_if_it_comes_again(self):
+        chat = Chat(self.client)
+        chat.ask("Look.", LINK)
+        chat.reject(LINK, 403, {"message": "Forbidden."})
+        self.assertEqual(chat.ask("Well?"), 2)
+        chat.rules.clear()
+        chat.ask("And now?")
+        self.assertEqual(chat.notes(), 0)
+        chat.reject(LINK, 403, {"message": "Forbidden."})
+        self.assertEqual([chat.ask(text) for text in ("One.", "Two.", "Three.")], [2, 2, 1])
 
     def test_a_result_of_the_running_turn_stays(self):
         chat = Chat(self.client)

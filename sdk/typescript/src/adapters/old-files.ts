@@ -6,11 +6,14 @@ import type { Context } from '../context.js';
 import { realTransportOf } from './common.js';
 import { digestOf, isFile, isNote, labelsOf, mapParts, noteFor, partsIn, type ContentPart, type HasContent } from './file-parts.js';
 import { RejectedFiles } from './rejected-files.js';
-import { isRejection, namedBy, ofTypeIn } from './rejection.js';
+import { isRejection, namedBy, ofTypeIn, speaksOfFiles } from './rejection.js';
 
 const LEFT_OUT =
   'a model call has failed with the files of earlier questions, so the model gets notes in their place; ' +
   'the conversation keeps the files: edit the message with the rejected one, or use a model that can read it';
+
+/** Remembered among the digests after one call that has needed notes for no stated reason. */
+const SUSPECTED = 'suspected';
 
 /** The input of a model call. */
 export interface Input<M> {
@@ -27,6 +30,9 @@ export class OldFiles {
   /** Each failure of a call gets one repeat. The second is for an error that has named only some of the bad files. */
   private repeat: 'none' | 'without named' | 'without all' = 'none';
   private hasChanged = false;
+  /** The digests that no error has given a reason for. One such error may be a passing fault. */
+  private doubtful: string[] = [];
+  private readonly wasSuspected: boolean;
 
   /** `matters` selects the parts that can cause a failure. */
   constructor(
@@ -36,6 +42,8 @@ export class OldFiles {
   ) {
     this.rejected = new RejectedFiles(context, model);
     this.leftOut = new Set(this.rejected.get());
+    this.wasSuspected = this.leftOut.delete(SUSPECTED);
+    this.hasChanged = this.wasSuspected;
   }
 
   /** Returns the messages with a note for each file that is left out. */
@@ -65,6 +73,9 @@ export class OldFiles {
     const suspects = namedOld.length > 0 ? namedOld : ofTypeIn(error, old);
     const keepsOthers = this.repeat === 'none' && suspects.length > 0;
     for (const { digest } of keepsOthers ? suspects : old) this.leftOut.add(digest);
+    const isOfDownload = this.matters !== isFile;
+    const isConfirmed = keepsOthers || this.wasSuspected || isOfDownload || speaksOfFiles(error);
+    if (!isConfirmed) this.doubtful = old.map(({ digest }) => digest);
     this.repeat = keepsOthers ? 'without named' : 'without all';
     this.hasChanged = true;
     return true;
@@ -72,7 +83,8 @@ export class OldFiles {
 
   /** Keeps the choice for later calls. Only a call that has succeeded shows that the files were the cause. */
   remember(): void {
-    if (this.hasChanged) this.rejected.set([...this.leftOut]);
+    const confirmed = [...this.leftOut].filter(digest => !this.doubtful.includes(digest));
+    if (this.hasChanged) this.rejected.set(this.doubtful.length > 0 ? [...confirmed, SUSPECTED] : confirmed);
     this.hasChanged = false;
   }
 

@@ -53,6 +53,11 @@ function isUnconvertible({ name, message, constructor }: Record<string, any>): b
   return constructor === Error && ABOUT_FILES.test(message) && ABOUT_SUPPORT.test(message);
 }
 
+/** Reports whether an error says that a file is its cause. */
+export function speaksOfFiles(error: unknown): boolean {
+  return ABOUT_FILES.test(textOf(error)) || causesOf(error).some(isUnconvertible);
+}
+
 /** Returns the files whose URL, id or name an error has. */
 export function namedBy<F extends FileLabels>(error: unknown, files: F[]): F[] {
   const text = textOf(error);

@@ -14,7 +14,7 @@ from langchain_core.messages import BaseMessage
 
 from .._rejected_files import RejectedFiles
 from ._file_parts import File, describe, file_parts_in, with_notes
-from ._rejection import is_rejection, named_by, of_type_in
+from ._rejection import is_rejection, named_by, of_type_in, speaks_of_files
 from ._thinking import without_thinking
 from ._thread import Thread
 
@@ -23,6 +23,8 @@ LEFT_OUT = (
     " place; the conversation keeps the files: edit the message with the rejected one, or use a"
     " model that can read it"
 )
+#: Remembered among the digests after one call that has needed notes for no stated reason.
+_SUSPECTED = "suspected"
 #: The fields in which the classes of models have their name, or their API.
 _MODEL_FIELDS = ("model_name", "model", "model_id", "deployment_name", "use_responses_api")
 
@@ -40,7 +42,9 @@ class OldFiles:
         self._rejected = RejectedFiles(thread.context._core, _name_of(model))
         self._remembered = set(self._rejected.get())
         #: The digests of those files.
-        self._left_out = set(self._remembered)
+        self._left_out = self._remembered - {_SUSPECTED}
+        #: The digests that no error has given a reason for. One such error may be a passing fault.
+        self._doubtful: set[str] = set()
         # If the user has attached a file again, this call tests it.
         if self._left_out:
             self._left_out -= {file.digest for file in self._current}
@@ -90,13 +94,19 @@ class OldFiles:
         suspects = named_old or of_type_in(error, old)
         keeps_others = self._repeat == "none" and suspects
         self._left_out.update(file.digest for file in (suspects if keeps_others else old))
+        is_confirmed = keeps_others or _SUSPECTED in self._remembered or speaks_of_files(error)
+        if not is_confirmed:
+            self._doubtful = {file.digest for file in old}
         self._repeat = "without named" if keeps_others else "without all"
         return True
 
     def note_success(self) -> None:
         """Reports the choice and keeps it. Only a success shows that the files were the cause."""
-        if self._left_out != self._remembered:
-            self._rejected.set(self._left_out)
+        kept = self._left_out - self._doubtful
+        if self._doubtful:
+            kept.add(_SUSPECTED)
+        if kept != self._remembered:
+            self._rejected.set(kept)
         count = len(self._replaced())
         if count == 0:
             return

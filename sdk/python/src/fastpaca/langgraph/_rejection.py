@@ -53,6 +53,11 @@ def is_rejection(error: BaseException) -> bool:
     return any(map(_is_unconvertible, causes))
 
 
+def speaks_of_files(error: BaseException) -> bool:
+    """Reports whether an error says that a file is its cause."""
+    return bool(_ABOUT_FILES.search(_text_of(error)))
+
+
 def named_by(error: BaseException, files: list[File]) -> list[File]:
     """Returns the files whose URL, id or name an error has."""
     text = _text_of(error)
