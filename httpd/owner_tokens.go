@@ -45,8 +45,11 @@ func ownedTokenMetadata(owner *feature.Owner, metadata map[string]any) (owned ma
 // sharedIncarnation returns the incarnation of the context that an owner wants to share. It returns ""
 // for any other token.
 func (s *Server) sharedIncarnation(owner *feature.Owner, contexts, scopes []string) (string, error) {
-	if owner == nil || len(contexts) == 0 {
+	if owner == nil || contexts == nil {
 		return "", nil
+	}
+	if len(contexts) == 0 { // such as a selection that has found nothing
+		return "", errInvalidToken.New(`field "contexts" is empty; name the chat to share`)
 	}
 	allowsMore := func(scope string) bool { return !slices.Contains(access.View.Names(), scope) }
 	if len(contexts) > 1 || slices.ContainsFunc(scopes, allowsMore) {

@@ -26,13 +26,21 @@ var teamsChecks = []string{
 	assert.match(JSON.stringify(await store.forOwner({ org: 'acme' }).conversation('chat-2').window(recall)), /ask for a raise/)`,
 
 	`assert.deepEqual(messages.map(({ content }) => content), ['How do I ask for a raise?'])
+	await assert.rejects(ann.createToken({ contexts: [] }), { code: 'invalid_token' })
+	await assert.rejects(ann.createToken({ context: own.id }), TypeError)
 	await (await own.fork('branch')).delete()
 	await own.fork('private')
 	for (const id of ['private', 'chat-2']) await assert.rejects(visitor.conversation(id).page(), { code: 'context_not_found' })`,
 
 	`await assert.rejects(visitor.conversation('chat-1').page(), { code: 'context_not_found' })`,
 
-	`assert.deepEqual([await idsOf(guest), await idsOf(ann)], [[], ['branch', 'chat-1', 'chat-3', 'private']])`,
+	`assert.deepEqual([await idsOf(guest), await idsOf(ann)], [[], ['branch', 'chat-1', 'chat-3', 'private']])
+	await plan.updateMetadata(share)
+	const teamLink = await sales.createToken({ contexts: [plan.id], metadata: share })
+	const linked = createClient({ baseUrl: process.env.FASTPACA_ADDR, apiKey: teamLink.token }).conversation(plan.id)
+	await linked.page()`,
+
+	`await assert.rejects(linked.page(), { code: 'context_not_found' })`,
 
 	`assert.deepEqual(exported.map(({ id, messages }) => id + ' ' + messages.length).sort(), ['branch 1', 'chat-1 1', 'chat-3 0', 'private 1'])
 	await plan.putMessage('q1', { role: 'user', content: 'Plan the launch again.', metadata: { author: 'ann' } })

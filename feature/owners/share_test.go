@@ -164,6 +164,7 @@ func TestIssueAndWithdrawAShare(t *testing.T) {
 		shop.want(404, "bob", "POST /v1/tokens", `{"contexts":["shop:a"]}`)
 		shop.want(404, "ann", "POST /v1/tokens", `{"contexts":["shop:missing"]}`)
 		shop.want(403, "ann", "POST /v1/tokens", `{"contexts":["other"]}`)
+		shop.want(400, "ann", "POST /v1/tokens", `{"contexts":[]}`)
 		shop.want(403, "ann", "POST /v1/tokens", `{"contexts":["shop:a"],"metadata":{"user":"bob"}}`)
 		for _, wider := range []string{`["shop:a","shop:b"]`, `["shop:a"],"scopes":["view","send"]`, `["shop:a"],"scopes":["read"]`} {
 			require.NotContains(t, shop.want(403, "ann", "POST /v1/tokens", `{"contexts":`+wider+`}`), "leave out")

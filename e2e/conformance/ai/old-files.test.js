@@ -46,7 +46,10 @@ const byName = chat => {
   globalThis.AI_SDK_DEFAULT_PROVIDER = createAnthropic(settingsOf(chat));
   return chat.model;
 };
-const ofAgent = ({ model, maxRetries, stopWhen, onError, tools, ...args }) => new ToolLoopAgent({ model, maxRetries, stopWhen, tools }).stream(args);
+const ofAgent = ({ model, maxRetries, stopWhen, tools, ...args }) => {
+  delete args.onError; // an agent has no such option
+  return new ToolLoopAgent({ model, maxRetries, stopWhen, tools }).stream(args);
+};
 const ofOwnStream = args => createUIMessageStream({
   execute({ writer }) {
     writer.write({ type: 'data-status', data: 'searching' });

@@ -107,6 +107,11 @@ export class Checks {
   /** Returns the metadata of the conversations that a token opens. */
   token(given: Owned & { contexts?: unknown }): Fields | undefined {
     requireValues('createToken', given, ['contexts']);
+    // Under an owner, a token without `contexts` opens all chats.
+    const { context } = given as Fields;
+    if (given.contexts === undefined && (typeof context === 'string' || Array.isArray(context))) {
+      throw new TypeError('createToken() has no option "context", and has sent nothing; pass { contexts: [id] }');
+    }
     const metadata = this.filter('createToken', given);
     // The server rejects both together, but programs spread their adapter's options beside `contexts`.
     if (given.owner && given.contexts !== undefined) {
