@@ -58,7 +58,8 @@ class Chat:
         self.result = None  # the file that the tool returns
 
     def reject(self, file, status=400, error=None):
-        self.rules.append((mark_of(file), status, error or {"message": "Could not process the file."}))
+        error = error or {"message": "Could not process the file."}
+        self.rules.append((mark_of(file), status, error))
 
     def respond(self, request):
         body = request.content.decode()
