@@ -32,7 +32,8 @@ type Token struct {
 	ExpiresAt time.Time `json:"expires_at"`
 }
 
-// CreateToken makes a token. It takes the API key.
+// CreateToken makes a token. It takes the API key. With ForOwner, one id in Conversations shares that
+// conversation, and nil opens all of the owner's.
 func (c *Client) CreateToken(ctx context.Context, r TokenRequest) (*Token, error) {
 	metadata, err := c.checkToken(r)
 	if err != nil {

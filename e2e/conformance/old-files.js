@@ -180,12 +180,12 @@ export function testRules(name, adapter) {
   }
 
   test(`${name}: an error that does not speak of files is remembered only if it comes again`, async () => {
-    const chat = await withExpiredLink(adapter, 403, { message: 'Forbidden.' });
+    const chat = await withExpiredLink(adapter, 403, { message: 'See the documentation of your profile.' });
     assert.equal(await chat.ask('Well?'), 2);
     chat.provider.acceptAll();
     await chat.ask('And now?');
     assert.equal(chat.provider.notes, 0);
-    chat.provider.reject(link, 403, { message: 'Forbidden.' });
+    chat.provider.reject(link, 403, { message: 'See the documentation of your profile.' });
     assert.deepEqual([await chat.ask('One.'), await chat.ask('Two.'), await chat.ask('Three.')], [2, 2, 1]);
   });
 

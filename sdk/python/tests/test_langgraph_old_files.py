@@ -207,12 +207,12 @@ class OldFiles(unittest.TestCase):
     def test_an_error_that_does_not_speak_of_files_is_remembered_only_if_it_comes_again(self):
         chat = Chat(self.client)
         chat.ask("Look.", LINK)
-        chat.reject(LINK, 403, {"message": "Forbidden."})
+        chat.reject(LINK, 403, {"message": "See the documentation of your profile."})
         self.assertEqual(chat.ask("Well?"), 2)
         chat.rules.clear()
         chat.ask("And now?")
         self.assertEqual(chat.notes(), 0)
-        chat.reject(LINK, 403, {"message": "Forbidden."})
+        chat.reject(LINK, 403, {"message": "See the documentation of your profile."})
         self.assertEqual([chat.ask(text) for text in ("One.", "Two.", "Three.")], [2, 2, 1])
 
     def test_a_result_of_the_running_turn_stays(self):

@@ -8,6 +8,8 @@ const SDK_ERRORS = /^AI_(UnsupportedFunctionality|NoSuchProviderReference|Invali
 /** LangChain throws a plain Error for such a part, so both of these must match its message. */
 const ABOUT_FILES = /(file|image|audio|video|document|mime|media)/i;
 const ABOUT_SUPPORT = /support|implement|must|invalid|required|malformed|not recognized/i;
+/** Matches "image_url", but not "profile" or "documentation". */
+const FILE_WORD = /(?<![a-z])(file|image|photo|audio|video|document|pdf|mime|media)s?(?![a-z])/i;
 /** The codes with which providers block a prompt, as in the gateway. A call with less would work around the filter. */
 const POLICY_CODES = [
   'content_filter', 'ResponsibleAIPolicyViolation', 'content_policy_violation', 'image_content_policy_violation',
@@ -55,7 +57,7 @@ function isUnconvertible({ name, message, constructor }: Record<string, any>): b
 
 /** Reports whether an error says that a file is its cause. */
 export function speaksOfFiles(error: unknown): boolean {
-  return ABOUT_FILES.test(textOf(error)) || causesOf(error).some(isUnconvertible);
+  return FILE_WORD.test(textOf(error)) || causesOf(error).some(isUnconvertible);
 }
 
 /** Returns the files whose URL, id or name an error has. */

@@ -33,6 +33,10 @@ _ABOUT_FILES = re.compile(r"(file|image|audio|video|document|mime|media)", re.IG
 _ABOUT_SUPPORT = re.compile(
     r"support|implement|must|invalid|required|malformed|not recognized", re.IGNORECASE
 )
+#: Matches "image_url", but not "profile" or "documentation".
+_FILE_WORD = re.compile(
+    r"(?<![a-z])(file|image|photo|audio|video|document|pdf|mime|media)s?(?![a-z])", re.IGNORECASE
+)
 #: Matches only fields of JSON, because a message may quote the user.
 _VERDICT = re.compile(rf'"(code|type|finish_reason)": "({"|".join(POLICY_CODES)})"')
 _MEDIA_TYPES = re.compile(r"\b(?:image|audio|video|text|application)/[\w.+-]*\w")
@@ -55,7 +59,8 @@ def is_rejection(error: BaseException) -> bool:
 
 def speaks_of_files(error: BaseException) -> bool:
     """Reports whether an error says that a file is its cause."""
-    return bool(_ABOUT_FILES.search(_text_of(error)))
+    causes = _causes_of(error)
+    return bool(_FILE_WORD.search(_text_of(error))) or any(map(_is_unconvertible, causes))
 
 
 def named_by(error: BaseException, files: list[File]) -> list[File]:
