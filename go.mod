@@ -1,27 +1,6 @@
 module github.com/fastpaca/context-store
 
-go 1.26.0
-
-require (
-	github.com/VictoriaMetrics/metrics v1.45.1
-	github.com/anishathalye/porcupine v1.3.1
-	github.com/coder/websocket v1.8.17
-	github.com/dlclark/regexp2/v2 v2.5.1
-	github.com/fasthttp/websocket v1.5.12
-	github.com/gorilla/websocket v1.5.3
-	github.com/jackc/pgx/v5 v5.14.1
-	github.com/klauspost/compress v1.20.5
-	github.com/minio/minio-go/v7 v7.4.1
-	github.com/stretchr/testify v1.12.1
-	github.com/tiktoken-go/tokenizer v0.10.0
-	github.com/valyala/fasthttp v1.77.0
-	github.com/zeebo/xxh3 v1.2.1
-	golang.org/x/mod v0.44.0
-	golang.org/x/net v0.65.0
-	golang.org/x/sync v0.25.0
-	golang.org/x/sys v0.51.0
-	golang.org/x/text v0.45.0
-)
+go 1.27.0
 
 require (
 	github.com/BurntSushi/toml v1.6.0 // indirect
@@ -36,7 +15,7 @@ require (
 	github.com/jackc/puddle/v2 v2.2.4 // indirect
 	github.com/klauspost/cpuid/v2 v2.4.2 // indirect
 	github.com/klauspost/crc32 v1.3.0 // indirect
-	github.com/mattn/go-colorable v0.1.15 // indirect
+	github.com/mattn/go-colorable v0.1.16 // indirect
 	github.com/mattn/go-isatty v0.0.22 // indirect
 	github.com/minio/crc64nvme v1.1.1 // indirect
 	github.com/minio/md5-simd v1.1.2 // indirect
@@ -63,15 +42,33 @@ require (
 tool honnef.co/go/tools/cmd/staticcheck
 
 require (
+	github.com/VictoriaMetrics/metrics v1.45.1
+	github.com/anishathalye/porcupine v1.3.1
 	github.com/blevesearch/snowballstem v0.9.0
+	github.com/coder/websocket v1.8.17
+	github.com/dlclark/regexp2/v2 v2.5.1
+	github.com/fasthttp/websocket v1.5.12
 	github.com/go-jose/go-jose/v4 v4.1.9
+	github.com/gorilla/websocket v1.5.3
 	github.com/hashicorp/golang-lru/v2 v2.0.7
+	github.com/jackc/pgx/v5 v5.14.1
+	github.com/klauspost/compress v1.20.5
 	github.com/microcosm-cc/bluemonday v1.0.27
+	github.com/minio/minio-go/v7 v7.4.1
 	github.com/modelcontextprotocol/go-sdk v1.9.1
-	github.com/rs/zerolog v1.35.1
-	github.com/swaggest/swgui v1.8.5
+	github.com/rs/zerolog v1.36.0
+	github.com/stretchr/testify v1.12.1
+	github.com/swaggest/swgui v1.8.9
+	github.com/tiktoken-go/tokenizer v0.10.0
 	github.com/tklauser/numcpus v0.12.0
 	github.com/urfave/cli/v3 v3.17.1
+	github.com/valyala/fasthttp v1.77.0
 	github.com/yuin/goldmark v1.8.8
+	github.com/zeebo/xxh3 v1.2.1
+	golang.org/x/mod v0.44.0
+	golang.org/x/net v0.65.0
+	golang.org/x/sync v0.25.0
+	golang.org/x/sys v0.51.0
+	golang.org/x/text v0.45.0
 	golang.org/x/tools v0.54.0
 )

@@ -69,7 +69,9 @@ func (t *turnBench) addNodesRow(nodes int, duration time.Duration) error {
 			return atRate(t.recallAcrossChats(s.server), phase{recallRate, duration}, t.conversations), nil
 		},
 		// Turns come last, because they add to the megabyte.
-		func() ([]outcome, error) { return s.openLoop(t.agent, how, connections{steadyConns, steadyConns}, phase{turnRate, duration}) },
+		func() ([]outcome, error) {
+			return s.openLoop(t.agent, how, connections{steadyConns, steadyConns}, phase{turnRate, duration})
+		},
 	}
 	for _, load := range loads {
 		var outcomes []outcome

@@ -23,7 +23,7 @@ var unservedProfiles = regexp.MustCompile(`.*>(cmdline|symbol)[<:].*\n`)
 
 // profileOperations leaves out cmdline, since the command line may hold secrets.
 func profileOperations() (rows []operation) {
-	for _, name := range []string{"", "allocs", "block", "goroutine", "heap", "mutex", "profile", "threadcreate", "trace"} {
+	for _, name := range []string{"", "allocs", "block", "goroutine", "goroutineleak", "heap", "mutex", "profile", "threadcreate", "trace"} {
 		rows = append(rows, operation{method: "GET", route: route(profilesPath + name), serve: (*Server).serveProfile,
 			query: []string{"seconds", "debug", "gc"}})
 	}

@@ -98,7 +98,7 @@ func (c *Counter) Count(text []byte) int {
 	return tokens
 }
 
-// runes is utf8.RuneCount, which allocates a copy of what is not ASCII (Go 1.26).
+// runes is utf8.RuneCount, which allocates a copy of what is not ASCII.
 func runes(text []byte) (n int) {
 	for i := 0; i < len(text); n++ {
 		if text[i] < utf8.RuneSelf {

@@ -33,7 +33,7 @@ func (s store) testInstalledElsewhere(t *testing.T) {
 	require.True(t, ok)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module example.com/chat\n\ngo 1.26.0\n\nrequire " + module + " v0.0.0\n\nreplace " + module + " => " + root + "\n",
+		"go.mod": "module example.com/chat\n\ngo 1.27.0\n\nrequire " + module + " v0.0.0\n\nreplace " + module + " => " + root + "\n",
 		"main.go": "package main\n\nimport (\n\t\"context\"\n\t\"fmt\"\n\t\"log\"\n\n\t\"" + module + "/client\"\n)\n\nfunc main() {\n" +
 			strings.Replace(body, "chat-1", "elsewhere", 1) + "}\n",
 	} {

@@ -1,6 +1,6 @@
 module github.com/fastpaca/context-store/examples/go-tools
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/anthropics/anthropic-sdk-go/v2 v2.27.0

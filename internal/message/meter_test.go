@@ -62,8 +62,9 @@ func packedPDF(pagesEach int) []byte {
 	file := bytes.NewBufferString("%PDF-1.5\n1 0 obj<</Type /Pages>>endobj\n")
 	for range 2 {
 		file.WriteString("2 0 obj<</Type/ObjStm/Filter/FlateDecode>>stream\r\n")
-		z := zlib.NewWriter(file)
-		z.Write([]byte(strings.Repeat("<</Type /Page/Parent 1 0 R>>", pagesEach)))
+		z, _ := zlib.NewWriterLevel(file, zlib.BestCompression)
+		// Without the spaces, a single page would be stored uncompressed.
+		z.Write([]byte(strings.Repeat("<</Type /Page/Parent 1 0 R>>", pagesEach) + strings.Repeat(" ", 96)))
 		z.Close()
 		file.WriteString("\nendstream endobj\n")
 	}

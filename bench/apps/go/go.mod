@@ -2,7 +2,7 @@
 // not depend on a client of Redis.
 module github.com/fastpaca/context-store/bench/apps/go
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/fastpaca/context-store v0.0.0

@@ -2,7 +2,7 @@
 // server's dependencies keep their versions.
 module github.com/fastpaca/context-store/deploy/tools/gotestsum
 
-go 1.26.0
+go 1.27.0
 
 tool gotest.tools/gotestsum
 

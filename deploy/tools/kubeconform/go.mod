@@ -2,7 +2,7 @@
 // server's dependencies keep their versions.
 module github.com/fastpaca/context-store/deploy/tools/kubeconform
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/yannh/kubeconform/cmd/kubeconform
 
