@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: make test
       - uses: actions/upload-artifact@v4
         if: always()
@@ -39,13 +39,16 @@ jobs:
     timeout-minutes: 60
     # The suites install Debian packages, mount small disks and create network namespaces.
     container:
-      image: golang:1.26-trixie
+      image: golang:1.27-trixie
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the upgrade tests build released commits
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -71,7 +74,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - uses: actions/download-artifact@v4
         with:
           pattern: logs-*

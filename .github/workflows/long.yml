@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true # the scan includes the standard library
           cache: false
       - run: make vulncheck
@@ -26,13 +26,16 @@ jobs:
     timeout-minutes: 180
     # The suites install Debian packages, mount small disks and create network namespaces.
     container:
-      image: golang:1.26-trixie
+      image: golang:1.27-trixie
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the upgrade tests build released commits
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

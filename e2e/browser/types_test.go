@@ -14,6 +14,6 @@ import (
 func TestConsoleTypes(t *testing.T) {
 	suite.Need(t, suite.Browser)
 	dir := script.Install(t)
-	out, err := exec.Command("node", dir+"/node_modules/typescript/lib/tsc.js", "-p", "../../httpd/console/jsconfig.json").CombinedOutput()
+	out, err := exec.Command("node", dir+"/node_modules/typescript/bin/tsc", "-p", "../../httpd/console/jsconfig.json").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }

@@ -27,8 +27,8 @@ func TestAdapters(t *testing.T) {
 	t.Run("claude.js", func(t *testing.T) {
 		t.Parallel()
 		installClaude(t, dir, "--omit=optional")
-		node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
-			"--target", "es2022", "--module", "nodenext", "claude/check.ts")
+		node(t, dir, nil, "node_modules/typescript7/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
+			"--target", "es2025", "--module", "nodenext", "claude/check.ts")
 		cluster := script.NewCluster(t, 3)
 		require.NoError(t, cluster.Start(nil))
 		require.Equal(t, allAsExpected, node(t, dir, cluster.Env(), "claude.js"))

@@ -27,23 +27,27 @@ func TestAIChat(t *testing.T) {
 	run(dir, script.NewCluster(t, 3), "ai/chat.test.js", "ai/kill.test.js", "ai/erased.test.js", "ai/recall.test.js")
 }
 
-// TestAISevenTypes checks the adapter's source, and a program that gives its owner to the client,
-// against version 7. The package is built with version 6.
-func TestAISevenTypes(t *testing.T) {
+// TestAITypes checks the adapter's source, and a program that gives its owner to the client,
+// against versions 6 and 7. The package is built with version 7.
+func TestAITypes(t *testing.T) {
 	dir := installClient(t)
-	source := filepath.Join(aiSeven(t, dir), "src")
-	require.NoError(t, os.RemoveAll(source))
-	require.NoError(t, os.CopyFS(source, os.DirFS("../../sdk/typescript/src")))
+	sources := []string{filepath.Join(dir, "src"), filepath.Join(aiSeven(t, dir), "src")}
 	const program = `import type { ChatOptions } from './ai.js';
 		import type { FastpacaClient } from './client.js';
 		declare const client: FastpacaClient;
 		const owner: ChatOptions['owner'] = { user: 'u7', org: null };
 		client.get('chat-1', owner);
 		client.contexts({ metadata: owner });`
-	require.NoError(t, os.WriteFile(filepath.Join(source, "program.ts"), []byte(program), 0o644))
+	for _, source := range sources {
+		require.NoError(t, os.RemoveAll(source))
+		require.NoError(t, os.CopyFS(source, os.DirFS("../../sdk/typescript/src")))
+		require.NoError(t, os.WriteFile(filepath.Join(source, "program.ts"), []byte(program), 0o644))
+	}
 	t.Parallel()
-	node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
-		"--target", "es2022", "--module", "nodenext", filepath.Join(source, "program.ts"))
+	for _, source := range sources {
+		node(t, dir, nil, "node_modules/typescript7/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
+			"--target", "es2025", "--module", "nodenext", filepath.Join(source, "program.ts"))
+	}
 }
 
 var sevenOnce sync.Once

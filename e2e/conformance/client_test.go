@@ -31,7 +31,7 @@ func TestClientOriginal(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), source, 0o644))
 	}
-	node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--target", "es2022",
+	node(t, dir, nil, "node_modules/typescript7/bin/tsc", "--strict", "--skipLibCheck", "--target", "es2025",
 		"--module", "nodenext", "--types", "node", "client/original.ts", "client/subclasses.ts")
 	require.NoError(t, server.Start(map[string]string{"FASTPACA_API_KEY": "secret"}))
 	env := append(server.Env(), "FASTPACA_API_KEY=secret")

@@ -67,7 +67,7 @@ func TestTypeScriptClient(t *testing.T) {
 	t.Parallel()
 	copyInto(t, dir, document)
 	run(t, dir, "node", "node_modules/openapi-typescript/bin/cli.js", "openapi.json", "-o", "schema.d.ts")
-	run(t, dir, "node", "node_modules/typescript/bin/tsc", "--strict", "--target", "es2022", "--module", "nodenext", "--outDir", "built", "turn.ts")
+	run(t, dir, "node", "node_modules/typescript7/bin/tsc", "--strict", "--target", "es2025", "--module", "nodenext", "--outDir", "built", "turn.ts")
 	const call = `import { takeTurn } from './built/turn.js'; console.log(await takeTurn(process.argv[1]));`
 	require.Equal(t, wantTurn, run(t, dir, "node", "--input-type=module", "--eval", call, startServer(t)))
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
@@ -54,18 +53,19 @@ func Install(t testing.TB) string {
 	return dir
 }
 
-// checkNode fails the test unless npm and Node.js 20 or later are installed.
+// checkNode fails the test unless npm and Node.js 26 or later are installed.
 func checkNode(t testing.TB) {
 	t.Helper()
-	for program, debian := range map[string]string{"node": "nodejs", "npm": "npm"} {
-		_, err := testserver.Program(debian, program)
-		must(t, err)
+	for _, program := range []string{"node", "npm"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Fatalf("the test needs Node.js 26 or later, with npm: %v", err)
+		}
 	}
-	out, err := exec.Command("node", "--version").Output() // v20.20.2
+	out, err := exec.Command("node", "--version").Output() // v26.15.1
 	must(t, err)
 	major, _, _ := strings.Cut(strings.TrimPrefix(string(out), "v"), ".")
-	if version, err := strconv.Atoi(major); err != nil || version < 20 {
-		t.Fatalf("the test needs Node.js 20 or later; this is %s", out)
+	if version, err := strconv.Atoi(major); err != nil || version < 26 {
+		t.Fatalf("the test needs Node.js 26 or later; this is %s", out)
 	}
 }
 

@@ -1,16 +1,16 @@
 // The client of sdk/typescript in pages of another site, with a token. The server dies meanwhile.
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
-import ts from 'typescript';
+import { fileURLToPath } from 'node:url';
+import { API, ModuleKind, ScriptTarget } from 'typescript/sync';
 
 const sources = new URL('../../../sdk/typescript/src/', import.meta.url);
-const compilerOptions = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext };
+const compilerOptions = { target: ScriptTarget.ES2024, module: ModuleKind.ESNext };
 
 /** Serves the client's modules to a page, as a bundler would. */
-const serveClient = page =>
+const serveClient = (page, compiler) =>
   page.route('**/client/*.js', async route => {
     const name = route.request().url().split('/').at(-1).replace('.js', '.ts');
-    const { outputText } = ts.transpileModule(await readFile(new URL(name, sources), 'utf8'), { compilerOptions });
+    const { outputText } = compiler.transpileModuleFromFile(fileURLToPath(new URL(name, sources)), { compilerOptions });
     await route.fulfill({ contentType: 'text/javascript', body: outputText });
   });
 
@@ -28,6 +28,7 @@ const begin = async ({ baseUrl, apiKey }) => {
 };
 
 export default async ({ server, open, other }) => {
+  using compiler = new API();
   const headers = { Authorization: 'Bearer key' };
   await server.start({
     FASTPACA_API_KEY: 'key',
@@ -42,7 +43,7 @@ export default async ({ server, open, other }) => {
   );
   const [writer, reader] = [await open(other + '/blank.html'), await open(other + '/blank.html')];
   for (const page of [writer, reader]) {
-    await serveClient(page);
+    await serveClient(page, compiler);
     await page.evaluate(begin, { baseUrl: server.url, apiKey: token });
   }
 

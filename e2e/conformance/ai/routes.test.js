@@ -1,8 +1,8 @@
 // Runs the routes of the manual in $DOCS, whose model is a name that the AI SDK looks up.
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
+import { stripTypeScriptTypes } from 'node:module';
 import { test } from 'node:test';
-import ts from 'typescript';
 import { Page, model, stored, textOf, until, words } from './rig.js';
 
 process.env.FASTPACA_ADDR = process.env.FASTPACA_URL;
@@ -16,8 +16,7 @@ test('the routes of the manual', async () => {
   const examples = [...manual.matchAll(/```ts\n(.*?)```/gs)];
   assert.equal(examples.length, 3);
   const routes = await Promise.all(examples.map(async ([, code], n) => {
-    const { outputText } = ts.transpileModule(code, { compilerOptions: { module: 'esnext', target: 'es2022' } });
-    await writeFile(new URL(`route-${n}.mjs`, import.meta.url), outputText.replace('next/server', NEXT));
+    await writeFile(new URL(`route-${n}.mjs`, import.meta.url), stripTypeScriptTypes(code).replace('next/server', NEXT));
     return import(`./route-${n}.mjs`);
   }));
   const { POST, GET, DELETE } = { ...routes[0], ...routes[1] };

@@ -1,7 +1,7 @@
 // Prints the methods of classes of the TypeScript client, one per line: class, call, comment.
 // The arguments are pairs of a file and a class in it.
-import { readFileSync } from 'node:fs';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
+import { API } from 'typescript/sync';
 
 /** @type {(parameter: ts.ParameterDeclaration) => string} */
 function describe(parameter) {
@@ -25,10 +25,11 @@ function countRequired(method) {
   return method.parameters.filter((parameter) => !describe(parameter).endsWith('?')).length;
 }
 
+using api = new API();
 const pairs = process.argv.slice(2);
 while (pairs.length > 0) {
   const [file, name] = pairs.splice(0, 2);
-  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true);
+  const source = api.createSourceFileFromFile(file).sourceFile;
   const classNamed = (wanted) => source.statements.find((s) => ts.isClassDeclaration(s) && s.name?.text === wanted);
   const declaration = classNamed(name);
   const base = classNamed(declaration.heritageClauses?.[0].types[0].expression.text);

@@ -31,21 +31,11 @@ export function dispatch(url: URL, { method, headers, body }: Request, signal?: 
   return handler.head.promise;
 }
 
-/** Promise.withResolvers, which Node.js 20 lacks. */
-class Deferred<T> {
-  resolve!: (value: T) => void;
-  reject!: (reason: unknown) => void;
-  readonly promise = new Promise<T>((resolve, reject) => {
-    this.resolve = resolve;
-    this.reject = reject;
-  });
-}
-
 /** Gets the events of one request. It has the methods of undici 6, and those that replace them since undici 7. */
 class Handler {
-  readonly head = new Deferred<TextResponse>();
+  readonly head = Promise.withResolvers<TextResponse>();
   /** Set once the head has arrived. */
-  private body: Deferred<string> | undefined;
+  private body: PromiseWithResolvers<string> | undefined;
   private readonly chunks: Uint8Array[] = [];
   private size = 0;
   /** Closes the connection. It is set once the request has one. */
@@ -96,7 +86,7 @@ class Handler {
 
   onResponseStart(_controller: unknown, status: number, fields: Fields, statusText = ''): void {
     if (status < 200) return; // such as 103 Early Hints; the response is still to come
-    this.body = new Deferred();
+    this.body = Promise.withResolvers();
     const text = this.body.promise;
     text.catch(() => {}); // nobody reads the body of a redirect
     this.head.resolve({
