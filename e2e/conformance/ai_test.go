@@ -50,6 +50,16 @@ func TestAITypes(t *testing.T) {
 	}
 }
 
+// runWithEachAI runs a test file of the directory ai with versions 6 and 7, each on a new server.
+func runWithEachAI(t *testing.T, dir string, env []string, file string) {
+	t.Helper()
+	for _, tests := range []string{filepath.Join(dir, "ai"), aiSeven(t, dir)} {
+		server := script.NewServer(t)
+		require.NoError(t, server.Start(nil))
+		node(t, tests, append(server.Env(), env...), "--test", "--test-timeout=180000", file)
+	}
+}
+
 var sevenOnce sync.Once
 
 // aiSeven returns a directory below dir with the same tests, where ai is version 7, with its providers.

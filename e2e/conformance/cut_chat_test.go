@@ -128,7 +128,7 @@ func installRelease(t *testing.T, dir, commit string) string {
 	run(t, release, "tar", "-xf", "sdk.tar")
 	source := filepath.Join(release, "sdk/typescript")
 	node(t, dir, nil, "node_modules/typescript7/bin/tsc", "--project", source, "--noCheck", "--noResolve",
-		"--noEmit", "false", "--outDir", filepath.Join(source, "dist"))
+		"--noEmit", "false", "--rootDir", filepath.Join(source, "src"), "--outDir", filepath.Join(source, "dist"))
 	require.NoError(t, os.MkdirAll(filepath.Join(release, "node_modules/@fastpaca"), 0o755))
 	require.NoError(t, os.Rename(source, filepath.Join(release, "node_modules/@fastpaca/fastpaca")))
 	return release

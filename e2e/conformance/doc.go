@@ -7,5 +7,7 @@
 //
 // package-lock.json pins the versions of npm; after a change of package.json write it anew with
 // npm install --omit-lockfile-registry-resolved. In claude also add --legacy-peer-deps.
+// ai is version 6 and ai7 version 7, because the adapter supports both. typescript7 is the compiler;
+// typescript is version 5, which openapi-typescript needs.
 // earlierDependencies in package.json has the versions for make test-earlier.
 package conformance

@@ -79,6 +79,6 @@ func TestFrameworkPages(t *testing.T) {
 	t.Run("ai-sdk routes", func(t *testing.T) {
 		docs, err := filepath.Abs("../../docs")
 		require.NoError(t, err)
-		node(t, dir, append(server.Env(), "DOCS="+docs), "ai/routes.test.js")
+		runWithEachAI(t, dir, []string{"DOCS=" + docs}, "routes.test.js")
 	})
 }
