@@ -18,6 +18,11 @@ const libraries = {
     const source = new EventSource(chat + '/events?cursor=0');
     source.onopen = open;
     source.onmessage = take;
+    // The library's timer for reconnecting does not keep Node.js running.
+    const keepAlive = setInterval(() => {}, 60_000);
+    source.onerror = () => {
+      if (source.readyState === EventSource.CLOSED) clearInterval(keepAlive);
+    };
   },
 
   'fetch-event-source'() {
