@@ -1,5 +1,5 @@
 // Runs one file of tests in Chromium, or in Firefox if FIREFOX names it: node run.js tests/NAME.js
-import { chromium, firefox } from 'playwright-core';
+import { chromium } from 'playwright-core';
 import { server } from './server.js';
 
 const launchChromium = () => chromium.launch({
@@ -12,8 +12,9 @@ const launchChromium = () => chromium.launch({
   ],
 });
 
-// The channel drives an unpatched Firefox through WebDriver BiDi.
-const launchFirefox = () => firefox.launch({
+// The channel drives an unpatched Firefox through WebDriver BiDi. It has a Playwright of its own: since 1.65,
+// each new page sends emulation.setMediaFeaturesOverride, which Firefox ESR 153 rejects.
+const launchFirefox = async () => (await import('playwright-firefox-esr')).firefox.launch({
   channel: 'moz-firefox',
   executablePath: process.env.FIREFOX,
   headless: !process.env.HEADED,
