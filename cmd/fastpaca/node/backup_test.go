@@ -337,6 +337,10 @@ func TestIncrementalBackupIsSmall(t *testing.T) {
 	}
 	repo := openRepository(t, t.TempDir())
 	full := s.backUp(repo, backup.Options{})
+	// Each shard's listing describes its own encoding, whatever has changed.
+	idle := s.backUp(repo, backup.Options{})
+	require.Zero(t, idle.ReadContexts)
+	require.Less(t, idle.ReadBytes, int64(state.Shards*1536+contexts*32))
 	for i := range 5 {
 		s.add(fmt.Sprint("c", i), "one more")
 	}
@@ -344,7 +348,7 @@ func TestIncrementalBackupIsSmall(t *testing.T) {
 	require.EqualValues(t, 5, next.ReadContexts)
 	// The same five changes are a larger share of a smaller store.
 	require.Less(t, next.WrittenBytes, full.WrittenBytes/ratio)
-	require.Less(t, next.ReadBytes, full.ReadBytes/ratio)
+	require.Less(t, next.ReadBytes-idle.ReadBytes, full.ReadBytes/ratio/2)
 }
 
 func TestInterruptedAndDamagedBackups(t *testing.T) {
