@@ -114,7 +114,7 @@ TOOL_PKGS := ./bench/... ./jepsen/... ./internal/testkit/suite/... ./tokenize/in
 ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
 # These run whole clusters in one process, and have 16 shards also in test-mac and test-race. The first
 # mostly waits, which the others make use of.
-FEW_SHARDS := ./cmd/fastpaca/node/... ./cluster ./shard ./feature/gateway
+FEW_SHARDS := ./cmd/fastpaca/node/... ./cluster ./shard ./feature/gateway ./feature/owners
 # Adds the tests that compare the tokenizer with a library that is slow to compile.
 ORACLE := -tags oracle
 # Every package runs under the race detector unless it is named here, because it only drives other
