@@ -49,6 +49,8 @@ function trim({ paths: all, components, ...spec }) {
       const { content = {} } = components.responses[response.$ref?.split('/')[3]] ?? response;
       return [status, { description: '', content: Object.fromEntries(Object.keys(content).map(type => [type, {}])) }];
     }));
+    // Without a response, Swagger UI shows no section for them, which `execute` waits for.
+    if (successes.length === 0) operation.responses = { 400: { description: '' } };
   }
   const used = {};
   const collect = part => {
@@ -82,7 +84,7 @@ async function runsEachExample({ server, open, api, create }) {
   for (const [path, methods] of Object.entries(spec.paths)) {
     for (const [method, { operationId: name, tags }] of Object.entries(methods)) {
       if (!name) continue;
-      const isOffered = await page.evaluate(execute, `#operations-${tags[0]}-${name}`);
+      const isOffered = await page.evaluate(execute, { operation: `#operations-${tags[0]}-${name}`, timeout: busy });
       const response = responses.get(`${method.toUpperCase()} ${path}`);
       assert.equal(isOffered, !notOffered.includes(name), `whether ${name} is offered`);
       if (isOffered) assert.ok(response?.ok, `${name}: ${response?.body}`);
@@ -94,10 +96,14 @@ async function runsEachExample({ server, open, api, create }) {
 }
 
 /** Runs in the page: executes an operation as it is prefilled, and returns whether that is offered. */
-async function execute(operation) {
+async function execute({ operation, timeout }) {
   const find = selector => document.querySelector(`${operation} :is(${selector})`);
   const waitFor = async selector => {
-    while (!find(selector)) await new Promise(resolve => setTimeout(resolve, 20));
+    const end = Date.now() + timeout;
+    while (!find(selector)) {
+      if (Date.now() > end) throw new Error(`${operation} has no ${selector}`);
+      await new Promise(resolve => setTimeout(resolve, 20));
+    }
     return find(selector);
   };
   find('.opblock-summary-control').click();
