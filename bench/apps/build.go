@@ -9,8 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-
-	"github.com/fastpaca/context-store/archive/testserver"
 )
 
 // Commands start the applications. Their arguments follow.
@@ -58,11 +56,11 @@ func (b builder) source(name string) string { return filepath.Join(b.root, "benc
 
 // buildTypeScript compiles a copy of the application and the client, so that both find the same packages.
 func (b builder) buildTypeScript(source string) ([]string, error) {
-	node, err := testserver.Program("nodejs", "node")
+	node, err := exec.LookPath("node")
 	if err != nil {
 		return nil, err
 	}
-	npm, err := testserver.Program("npm", "npm")
+	npm, err := exec.LookPath("npm")
 	if err != nil {
 		return nil, err
 	}
