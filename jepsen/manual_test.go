@@ -134,7 +134,6 @@ func TestPagesShowTheirFiles(t *testing.T) {
 		shown := strings.Contains(read(page), "```"+language+"\n"+read(file)+"```\n")
 		require.True(t, shown, "%s differs from %s: copy the program", page, file)
 	}
-	f("docs/tutorial.md", "python", "examples/tutorial/assistant.py")
 	f("docs/ai-sdk.md", "ts", "examples/ai-chat/server.ts")
 
 	excerpt := func(page, language string) string {
@@ -142,6 +141,7 @@ func TestPagesShowTheirFiles(t *testing.T) {
 		require.NotNil(t, block, page)
 		return block[1]
 	}
+	require.Contains(t, read("examples/tutorial/assistant.py"), excerpt("docs/tutorial.md", "python"))
 	require.Contains(t, read("examples/tutorial/assistant.ts"), excerpt("docs/tutorial-typescript.md", "ts"))
 	unindented := strings.ReplaceAll(read("examples/ai-chat/page.tsx"), "\n  ", "\n")
 	require.Contains(t, unindented, excerpt("docs/ai-sdk.md", "tsx"))
