@@ -8,14 +8,18 @@ import (
 
 func TestLookup(t *testing.T) {
 	for want, names := range map[Model][]string{
-		{OpenAI, O200K, gpt6Images, CacheOpenAIBreakpoints}: {"gpt-6-astra", "gpt-6.1-terra", "gpt-7", "gpt-10.2", "us.openai.gpt-6-sol-v1:0"},
+		{OpenAI, O200K, gpt6Images, CacheOpenAIBreakpoints}: {
+			"gpt-6-astra", "gpt-6.1-terra", "gpt-6.2-sol", "gpt-6.3-astra", "gpt-7", "gpt-10.2", "us.openai.gpt-6-sol-v1:0",
+		},
 		{OpenAI, O200K, gpt56Images, CacheOpenAIBreakpoints}: {
 			"gpt-5.6", "gpt-5.10", "openai/gpt-5.6:online", "azure/GPT-5.6-Terra", "gpt-5.6-sol-2026-07-09", "databricks-gpt-5-6-luna",
 			"ft:gpt-5.6-luna:acme:like-claude:x1", "gpt-proxy/gpt-5.6",
 		},
 		{OpenAI, O200K, gpt55Images, CachePrefix}: {"gpt-5.5", "gpt-5.5-pro"},
+		{OpenAI, O200K, gpt54Images, CachePrefix}: {"gpt-5.4", "gpt-5.4-mini"},
+		{OpenAI, O200K, gpt52Images, CachePrefix}: {"gpt-5.2", "gpt-5.3-chat-latest"},
 		{OpenAI, O200K, olderGPTImages, CachePrefix}: {
-			"gpt-5", "gpt-5-2025-08-07", "gpt-5-8k", "gpt-5.4-mini", "gpt-4.1", "chatgpt-4o-latest", "ft:gpt-4o:acme:gpt-6:x1",
+			"gpt-5", "gpt-5-2025-08-07", "gpt-5-8k", "gpt-5.1", "gpt-4.1", "chatgpt-4o-latest", "ft:gpt-4o:acme:gpt-6:x1",
 		},
 		{OpenAI, CL100K, olderGPTImages, CachePrefix}: {"gpt-4", "gpt-4-1106-preview"},
 		{"", O200K, olderGPTImages, CachePrefix}:      {"o3", "o4-mini"},
@@ -26,6 +30,7 @@ func TestLookup(t *testing.T) {
 		},
 		{Anthropic, ClaudeSince47, claude47Images, CacheClaudeBreakpoints}: {
 			"claude-opus-4-7", "anthropic/claude-sonnet-5.5", "claude-opus-4-10", "claude-9", "anthropic.claude-next-v1:0",
+			"claude-opus-5-6", "claude-haiku-5-5", "claude-fable-5-2", "claude-mythos-5",
 			"arn:aws:bedrock:us-east-2:1:inference-profile/us.anthropic.claude-opus-4-7-v1",
 		},
 		{Anthropic, ClaudeUpTo46, defaultImages, CacheClaudeBreakpoints}: {
@@ -59,6 +64,9 @@ func TestPriceOfAnImage(t *testing.T) {
 		{"gpt-5.6", 4032, 3024, DetailLow, 231},
 		{"gpt-5.6", 64, 64, DetailLow, 5},
 		{"gpt-5.5", 4032, 3024, DetailOriginal, 11868},
+		{"gpt-5.4", 4032, 3024, DetailOriginal, 3000}, // billed 2,942 by default
+		{"gpt-5.2", 4032, 3024, DetailOriginal, 4195}, // billed 3,687
+		{"gpt-5.2", 4096, 4096, DetailLow, 4916},
 		{"gpt-4.1", 4032, 3024, DetailLow, 1600},
 		{"gpt-4.1", 64, 64, DetailOriginal, 255},
 		{"claude-opus-4-7", 4032, 3024, DetailLow, 4784},

@@ -68,6 +68,8 @@ var gptGenerations = []generation{
 	{version{6, 0}, O200K, gpt6Images, CacheOpenAIBreakpoints},
 	{version{5, 6}, O200K, gpt56Images, CacheOpenAIBreakpoints},
 	{version{5, 5}, O200K, gpt55Images, CachePrefix},
+	{version{5, 4}, O200K, gpt54Images, CachePrefix},
+	{version{5, 2}, O200K, gpt52Images, CachePrefix},
 	{version{5, 0}, O200K, olderGPTImages, CachePrefix},
 	{version{4, 0}, "", olderGPTImages, CachePrefix},
 }
@@ -104,8 +106,13 @@ var (
 	defaultImages = Images{area: &areaPrice{most: 1600, side: 1568}}
 	// [Claude images], high-resolution tier.
 	claude47Images = Images{area: &areaPrice{most: 4784, side: 2576}}
-	// [OpenAI images]: GPT-4o charges 85 tokens, and 170 for each tile of 512 pixels. GPT-5.2, GPT-5.4 and
-	// the small models charge by patches, but scale a photo down by default.
+	// [OpenAI images]: GPT-5.4 and GPT-5.2 charge 1.2 tokens for a patch, which the area overstates by 14%.
+	// They have no patchPrice, because their default detail is not "original". By default, GPT-5.4 scales an
+	// image down to 2,500 patches, and GPT-5.2 only to 2048 pixels a side, which is 4,096 patches at most.
+	gpt54Images = Images{area: &areaPrice{most: 3000, side: 2048}}
+	gpt52Images = Images{area: &areaPrice{most: 4916, side: 2048}}
+	// [OpenAI images]: GPT-4o charges 85 tokens, and 170 for each tile of 512 pixels. The small models of
+	// these generations charge more for a photo.
 	olderGPTImages = Images{area: &areaPrice{least: 85 + 170, most: 1600, side: 1568}}
 	// [recordings]: Gemini 3 charges the least for any size at its default media resolution. Gemini 2.5
 	// charges from 258.
