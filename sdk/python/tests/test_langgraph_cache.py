@@ -1,4 +1,4 @@
-"""The savers of one client share what they know about threads, and each call is one request."""
+"""The savers of one client share what they know about threads, and their calls share requests."""
 
 import asyncio
 import contextlib
@@ -7,6 +7,7 @@ import time
 import unittest
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 from unittest import mock
 
@@ -23,7 +24,7 @@ from fastpaca import AsyncClient, Client, FastpacaError, _transport, _windows
 from fastpaca._blocking import Blocking
 from fastpaca._request import Request
 from fastpaca._transport import Transport
-from fastpaca.langgraph import FastpacaSaver, _reader
+from fastpaca.langgraph import FastpacaSaver, _reader, _writes
 
 
 @contextlib.contextmanager
@@ -70,14 +71,15 @@ class Case(unittest.TestCase):
 
 
 class Requests(Case):
-    def test_each_call_is_one_request(self) -> None:
+    @mock.patch.object(_writes, "WAIT_MAX", 60)
+    def test_writes_share_the_request_of_the_next_checkpoint(self) -> None:
         with sent() as requests:
             self.ask("first")
-        self.assertEqual(len(requests), 8, "two more create the thread")
+        self.assertEqual(len(requests), 5, "one more creates the thread")
         for _ in range(3):
             with sent() as requests:
                 self.ask("next")
-            self.assertEqual([one.method for one in requests], ["GET"] + ["POST"] * 5)
+            self.assertEqual([one.method for one in requests], ["GET"] + ["POST"] * 3)
         live = [one["content"] for one in self.cold.context(self.id).messages()]
         self.assertEqual(live, ["first", "Yes."] + ["next", "Yes."] * 3)
         self.assert_cache_is_right()
@@ -126,6 +128,105 @@ class Requests(Case):
             asyncio.run(client.close())
             self.read(client)
             self.assertEqual(connection.call_count, 2)
+
+
+class SharedRequests(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.ask("Hi")
+        self.saver = FastpacaSaver(self.client)
+        self.begin_run()
+        self.pool = self.enterContext(ThreadPoolExecutor())
+        self.enterContext(mock.patch.object(_writes, "WAIT_MAX", 60))
+
+    def begin_run(self) -> None:
+        given = {**self.config["configurable"], "__pregel_runtime": 1}
+        self.parent = self.saver.get_tuple({"configurable": given}).config
+        self.in_run = {"configurable": {**given, **self.parent["configurable"]}}
+
+    def write(self, task: str, *write: Any, config: Any = None) -> Future[None]:
+        return self.pool.submit(self.saver.put_writes, config or self.in_run, [write], task)
+
+    def waiting_write(self, task: str, channel: str = "notes", value: Any = 1) -> Future[None]:
+        call = self.write(task, channel, value)
+        waiting = self.saver._thread(self.thread_id, self.config).waiting
+        while not waiting._writes and not call.done():
+            time.sleep(0.001)
+        return call
+
+    def put(self) -> None:
+        self.saver.put(self.in_run, empty_checkpoint(), {"source": "loop", "step": 9}, {})
+
+    def stored_tasks(self) -> list[str]:
+        return [task for task, _, _ in self.read(self.cold, self.parent).pending_writes]
+
+    def test_an_agent_takes_five_requests_and_six_in_a_new_thread(self) -> None:
+        self.config = new_thread()
+        for expected in (6, 5, 5):
+            saver = FastpacaSaver(self.client)
+            graph = chat_graph(saver, lambda all, s=saver: AIMessage(f"{len(s.window(all))}"))
+            with sent() as requests:
+                graph.invoke({"messages": ["Hi"]}, self.config, durability="sync")
+            self.assertEqual(len(requests), expected)
+
+    def test_tasks_of_one_step(self) -> None:
+        with sent() as requests:
+            first = self.waiting_write("a")
+            self.write("b", "notes", 2).result(30)
+            first.result(30)
+        self.assertEqual(len(requests), 1)
+        self.assertEqual(self.stored_tasks(), ["a", "b"])
+        self.assert_cache_is_right()
+
+    def test_writes_without_a_checkpoint(self) -> None:
+        with mock.patch.object(_writes, "WAIT_MAX", 0.001):
+            self.write("a", "notes", 1).result(30)
+        self.assertEqual(self.stored_tasks(), ["a"])
+        self.write("b", "notes", 1).result(30)  # the run waits no more
+
+    def test_a_delta_channel(self) -> None:
+        write = self.waiting_write("a", "messages", [HumanMessage("New", id="n")])
+        checkpoint = {**empty_checkpoint(), "channel_versions": {"messages": 9}}
+        metadata = {"source": "loop", "counters_since_delta_snapshot": {"messages": [1, 1]}}
+        self.saver.put(self.in_run, checkpoint, metadata, {})
+        write.result(30)
+        live = [one["content"] for one in self.cold.context(self.id).messages()]
+        self.assertEqual(live, ["Hi", "Yes.", "New"])
+        self.begin_run()
+        self.write("b", "notes", 1).result(30)
+
+    def test_writes_that_do_not_wait(self) -> None:
+        self.write("a", "__error__", "failed").result(30)
+        self.write("b", "notes", "a word " * _writes.SHARED_SIZE_MAX).result(30)
+        self.write("c", "notes", [HumanMessage(f"{n}") for n in range(9)]).result(30)
+        self.write("d", "notes", 1, config=self.parent).result(30)
+        self.write("e", "notes", 1, config={**self.in_run, "max_concurrency": 1}).result(30)
+        self.assertEqual(self.stored_tasks(), [*"abcde"])
+
+    def test_the_checkpoint_fails(self) -> None:
+        call = Transport.call
+
+        def failing(transport: Transport, request: Request, *args: Any) -> Any:
+            if b"checkpoints" in request.body:
+                raise FastpacaError(500, "internal", "failed")
+            return call(transport, request, *args)
+
+        with (
+            mock.patch.object(_writes, "WAIT_MAX", 0.2),
+            mock.patch.object(Transport, "call", failing),
+        ):
+            write = self.waiting_write("a")
+            self.assertRaises(FastpacaError, self.put)
+            write.result(30)
+        self.assertEqual(self.stored_tasks(), ["a"])
+
+    def test_another_writer_comes_first(self) -> None:
+        write = self.waiting_write("a")
+        self.cold.context(self.id).append({"role": "user", "content": "From elsewhere."})
+        self.put()
+        write.result(30)
+        self.assertEqual(self.stored_tasks(), ["a"])
+        self.assert_cache_is_right()
 
 
 class Contents(Case):

@@ -29,7 +29,7 @@ _is_pinning = ContextVar("fastpaca_pinning", default=False)
 
 @contextmanager
 def pinning() -> Iterator[None]:
-    """Makes a call of `info` in the block tie its handle to the conversation that it returns."""
+    """Makes `info` and `create` in the block tie their handle to the conversation they return."""
     token = _is_pinning.set(True)
     try:
         yield

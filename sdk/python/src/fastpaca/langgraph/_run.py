@@ -47,6 +47,8 @@ class Run:
         self.known_messages: float = math.inf
         #: The highest id of a root checkpoint for which it has stored writes, or has tried to.
         self.newest_written = ""
+        #: Its writes may wait for the next checkpoint, to share a request with that.
+        self.writes_may_wait = True
 
     def note_thread(self, created_at: str | None) -> None:
         """Ties the run to the first thread that it sees."""
