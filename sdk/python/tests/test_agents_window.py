@@ -4,7 +4,7 @@ import dataclasses
 import json
 import unittest
 import uuid
-from types import SimpleNamespace
+from types import MappingProxyType, SimpleNamespace
 from unittest import mock
 
 from agents import Agent, RunConfig, Runner, function_tool
@@ -16,6 +16,7 @@ from stage import URLS
 from test_agents import facts_of, text_of
 
 from fastpaca import AsyncClient, FastpacaError, FastpacaWarning
+from fastpaca._agents_items import key_of
 from fastpaca.agents import FastpacaSession
 
 OPENING = [{"role": "user", "content": "TASK"}, {"role": "assistant", "content": "PLAN"}]
@@ -99,6 +100,24 @@ class Window(unittest.IsolatedAsyncioTestCase):
             items[0]["content"] = "changed"
             self.session.input_filter(SimpleNamespace(model_data=ModelInputData([*items, GO], "")))
         self.assertIn(mock.call(OPENING[0]), estimate.call_args_list)
+
+    async def test_a_new_chat_takes_no_more_requests_than_another(self):
+        transport = self.chat._transport
+        for _ in range(2):
+            session = self.session_of("u7", self.chat.id)
+            with mock.patch.object(
+                type(transport), "call", autospec=True, side_effect=type(transport).call
+            ) as call:
+                await Runner.run(self.agent(0), "go", **session.run_options())
+            self.assertEqual(call.call_count, 4)
+        self.assertEqual((await self.chat.info())["token_budget"], 1000)
+
+    def test_the_key_of_an_item_is_that_of_its_json(self):
+        item = {"role": "user", "content": [{"type": "input_text", "text": "a", "n": [1, None]}]}
+        part = MappingProxyType({"n": (1, None), "text": "a", "type": "input_text"})
+        self.assertEqual(key_of(item), key_of({"content": (part,), "id": "x", "role": "user"}))
+        for change in ({"n": [True, None]}, {"n": [None, 1]}, {"text": "b"}, {"id": "x"}):
+            self.assertNotEqual(key_of(item), key_of({**item, "content": [{**part, **change}]}))
 
     async def test_a_call_without_a_result_passes_the_filter(self):
         call = {"type": "function_call", "call_id": "c", "name": "pay", "arguments": '"secret"'}

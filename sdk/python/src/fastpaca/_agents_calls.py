@@ -69,7 +69,7 @@ def with_open_steps(window: History, kept: History) -> History:
     marks = _mark_waiting(window)
     gaps = window.record.get("left_out", {})
     ids = {call.get("id") for call in kept.read.get("open_calls", ())} if kept.read else set()
-    for item, seq in kept.items:
+    for item, seq in kept.items if ids or gaps.get("incomplete") else ():
         # A foreign message may have stayed without its call.
         is_open = has_seq(gaps, "incomplete", seq) or not ids.isdisjoint(_calls_of(item))
         if not is_open or kind_of(item) != "reply":
@@ -88,6 +88,10 @@ def _mark_waiting(window: History) -> list[bool]:
     marks: list[bool] = []
     is_open = False
     for item, _ in reversed(window.items):
+        if "role" in item and "call_id" not in item:  # a message, as most items are
+            is_open = False
+            marks.append(is_open)
+            continue
         answered.add(_answer_of(item))
         if item.get("type") != "reasoning":
             is_open = not answered.issuperset(_calls_of(item))

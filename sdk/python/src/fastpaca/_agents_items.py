@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-import json
-from collections.abc import Mapping
+import marshal
+from collections.abc import Container, Mapping
 from importlib import import_module
 from typing import Any, NamedTuple
 
@@ -57,13 +57,36 @@ def is_item(message: Message) -> bool:
 
 def fields_of(item: Any) -> Mapping[str, Any]:
     """Returns an item as a mapping. It may be an object of OpenAI's SDK."""
+    if type(item) is dict:  # the check for a Mapping is several times slower
+        return item
     return item if isinstance(item, Mapping) else dict(plain(item))
 
 
 def key_of(item: Any) -> bytes:
     """Names an item by its content."""
-    fields = {name: one for name, one in fields_of(item).items() if name not in _UNSTABLE_FIELDS}
-    return hashlib.sha256(json.dumps(fields, sort_keys=True, default=plain).encode()).digest()
+    fields = _in_order(fields_of(item), _UNSTABLE_FIELDS)
+    # Version 2 is the last one whose output does not depend on which objects are shared.
+    return hashlib.sha256(marshal.dumps(fields, 2)).digest()
+
+
+def _in_order(fields: Mapping[Any, Any], omitted: Container[str] = ()) -> dict[str, object]:
+    """Returns the fields as JSON would restore them, sorted by name at every depth."""
+    ordered = {}
+    for name in sorted(fields):
+        if name not in omitted:
+            value = fields[name]
+            ordered[str(name)] = value if type(value) is str else _canonical(value)
+    return ordered
+
+
+def _canonical(value: Any) -> object:
+    if type(value) is dict:
+        return _in_order(value)
+    if type(value) is list:
+        return [*map(_canonical, value)]
+    if value is None or type(value) in (str, int, float, bool):
+        return value
+    return _canonical(plain(value))
 
 
 def kind_of(item: Any) -> Kind:

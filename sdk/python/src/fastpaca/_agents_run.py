@@ -7,6 +7,7 @@ server selects among the input alone.
 
 from __future__ import annotations
 
+import operator
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -158,12 +159,12 @@ class Run:
         if stored and stored.get("erased"):
             raise ValueError(QUESTION_PURGED)
 
-    def _is_nested(self, unfiltered: Sequence[Any]) -> bool:
+    def _is_nested(self, keys: Sequence[bytes]) -> bool:
         """Reports whether an input is that of an agent that runs as a tool, and inherits the hook.
 
-        It shares no item with this run.
+        It shares no item with this run. `keys` are those before the application's filter.
         """
-        for key in map(_key, unfiltered):
+        for key in keys:
             is_known = any(one.seen or one.seq is not None for one in self._entries[key])
             if is_known or key in self._first_keys:
                 return False
@@ -173,16 +174,22 @@ class Run:
         self, input: Sequence[Any], unfiltered: Sequence[Any], instructions: str, budget: int | None
     ) -> list[Any] | None:
         """Returns the items that the model gets, or None if `without_stale` must run again."""
+        keys = [*map(_key, input)]
+        is_unfiltered = len(input) == len(unfiltered) and all(map(operator.is_, input, unfiltered))
+        unfiltered_keys = keys if is_unfiltered else [*map(_key, unfiltered)]
         if self._last_call is None:
-            self._first_keys = set(map(_key, unfiltered))
+            self._first_keys = set(unfiltered_keys)
             questions = (_key(item) for item in reversed(unfiltered) if kind_of(item) == "user")
             self._question = next(questions, b"")
-        is_nested = self._is_nested(unfiltered)
+        is_nested = self._is_nested(unfiltered_keys)
         items: dict[_Entry, Any] = {}
-        for item in input:
-            equal = self._entries[_key(item)]
-            known = (one for one in equal if one not in items and one not in self._stale)
-            items[next(known, None) or self._add(item)] = item
+        for key, item in zip(keys, input, strict=True):
+            for entry in self._entries[key]:
+                if entry not in items and entry not in self._stale:
+                    break
+            else:
+                entry = self._add(item)
+            items[entry] = item
         entries, count = list(items), len(self._stored or ())
         history = entries[:count] == self._stored and not self.window.lacks_questions
         candidates = entries[count:] if history else entries
@@ -259,23 +266,20 @@ class Run:
             elif entry.seq and entry.seq <= call.offset and not entry.shortened:
                 own[entry.seq].append(item)
 
-        def is_own(message: Message) -> bool:
-            seq = message.get("seq", 0)
-            return seq in own and not has_seq(call.record, "shortened", seq)
+        for seq in [seq for seq in own if has_seq(call.record, "shortened", seq)]:
+            del own[seq]
 
         def is_ready(message: Message) -> bool:
-            is_candidate = message.get("seq", 0) > call.offset
-            return is_own(message) or is_candidate or is_item(message)
+            seq = message.get("seq", 0)
+            return seq in own or seq > call.offset or is_item(message)
 
         messages = window["messages"]
         foreign = [message for message in messages if not is_ready(message)]
         converted = await convert_foreign(messages, is_ready, self._foreign.of(foreign, source))
-        groups: list[list[Any]] = []
-        for message, forms in zip(messages, converted, strict=True):
-            if is_own(message):
-                groups.append(own[message["seq"]])
-            else:
-                groups.append([*map(rendered_item_of, forms)])
+        groups = [
+            own.get(message.get("seq", 0)) or [*map(rendered_item_of, forms)]
+            for message, forms in zip(messages, converted, strict=True)
+        ]
         return with_stand_ins(_without_stale_thinking(groups, window), window, ITEM_STEPS)
 
     def messages_of(self, items: Sequence[Any]) -> list[Message]:
@@ -327,6 +331,8 @@ class Run:
 
 def _without_stale_thinking(groups: list[list[Any]], window: Window) -> list[list[Any]]:
     """`groups` has the items for each message of the window."""
+    if not any(fields_of(item).get("type") == "reasoning" for group in groups for item in group):
+        return groups
     placed = [(at, item) for at, group in enumerate(groups) for item in group]
     stale = [is_stale(window, window["messages"][at].get("seq", 0)) for at, _ in placed]
     rejected = rejected_items([item for _, item in placed], stale)
@@ -349,7 +355,7 @@ def _leeway(input: Sequence[Any]) -> int:
 
 def _has_open_call(window: Window) -> bool:
     """Reports whether a call has neither a result nor a note."""
-    messages = window["messages"]
+    messages = [one for one in window["messages"] if "call_id" in one]
     noted = {call.get("id") for call in window.get("open_calls", ())}
     calls = {one.get("call_id") for one in messages if kind_of(one) == "reply"}
     return bool(calls - noted - {None, *map(_result_id, messages)})

@@ -48,6 +48,8 @@ async def convert_foreign(
     Those that are ready stay as they are. A message that is made of several stored ones is listed
     with the last of them.
     """
+    if all(map(is_ready, stored)):
+        return [[message] for message in stored]
     needs_server = any(not is_ready(one) and one.get("role") not in _SYSTEM for one in stored)
     converted = _by_seq(await source()) if needs_server else {}
     result: list[list[Message]] = []
