@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import random
 import time
 import unittest
@@ -24,7 +25,7 @@ from fastpaca import AsyncClient, Client, FastpacaError, _transport, _windows
 from fastpaca._blocking import Blocking
 from fastpaca._request import Request
 from fastpaca._transport import Transport
-from fastpaca.langgraph import FastpacaSaver, _reader, _writes
+from fastpaca.langgraph import FastpacaSaver, _keys, _reader, _writes
 
 
 @contextlib.contextmanager
@@ -312,6 +313,62 @@ class Contents(Case):
         self.assertNotIn("SECRET", repr(self.read(self.client)))
 
 
+class Keys(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        history = [HumanMessage(f"{n}", additional_kwargs={"a": [1]}) for n in range(40)]
+        chat_graph(FastpacaSaver(self.client)).invoke({"messages": history}, self.config)
+
+    def test_only_new_messages_get_a_digest(self) -> None:
+        self.ask("Hi")
+        saver = FastpacaSaver(self.client)
+        graph = chat_graph(saver, lambda messages: AIMessage(f"{len(saver.window(messages))}"))
+        with mock.patch.object(_keys, "_digest", wraps=_keys._digest) as digest:
+            graph.invoke({"messages": ["Hi"]}, self.config, durability="sync")
+        self.assertLess(digest.call_count, 30)
+
+    def test_any_change_in_place_is_stored(self) -> None:
+        changes = (
+            lambda one: setattr(one, "content", "changed"),
+            lambda one: one.additional_kwargs["a"].__setitem__(0, True),  # which equals 1
+            lambda one: one.additional_kwargs.update(b=uuid.uuid4()),  # which marshal rejects
+            lambda one: setattr(one, "extra", 1),
+        )
+        for at, change in enumerate(changes):
+
+            def edit(messages: list[Any], at: int = at, change: Any = change) -> Any:
+                change(messages[at])
+                return messages[at]
+
+            graph = chat_graph(FastpacaSaver(self.client), edit)
+            state = graph.invoke({"messages": ["Hi"]}, self.config, durability="sync")
+            stored = self.read(self.cold).checkpoint["channel_values"]["messages"]
+            self.assertEqual(repr(stored), repr(state["messages"]))
+
+    def test_a_memo_equals_the_digests(self) -> None:
+        rng, memo, serde = random.Random(1), _keys.KeyMemo(), JsonPlusSerializer()
+        messages: list[Any] = []
+        for n in range(300):
+            messages += [rng.choice([HumanMessage, AIMessage])(f"{n % 3}")]
+            if rng.random() < 0.2:
+                del messages[rng.choice([-1, rng.randrange(len(messages))])]
+            elif rng.random() < 0.1:
+                setattr(messages[-1], "extra", n)  # noqa: B010
+            elif rng.random() < 0.2:
+                rng.choice(messages).content += "!"
+            given = messages[: rng.choice([None, None, -2])]
+            expected = [_keys.key_of(serde, one) for one in given]
+            self.assertEqual(memo.keys_of(serde, given), expected)
+            messages = [one for one in messages if not one.model_extra]
+
+    def test_a_saver_keeps_no_memo_after_the_run(self) -> None:
+        saver = FastpacaSaver(self.client)
+        chat_graph(saver).invoke({"messages": ["Hi"]}, self.config)
+        gc.collect()
+        memos = [one for one in gc.get_objects() if type(one) is _keys.KeyMemo]
+        self.assertEqual([one for one in memos if one._known.keys], [])
+
+
 class Limits(Case):
     def test_a_purge_or_a_deletion_empties_it(self) -> None:
         owned, chat = self.client.for_owner({"user": "u7"}), self.client.context(self.id)
@@ -337,6 +394,17 @@ class Limits(Case):
         with mock.patch.object(_reader.Reader, "parts", late):
             self.assertIn("SECRET", repr(self.read(self.client)))
         self.assertNotIn("SECRET", held_by(self.client))
+
+    def test_records_of_replies_are_not_kept(self) -> None:
+        for _ in range(3):
+            saver = FastpacaSaver(self.client)
+            graph = chat_graph(saver, lambda all, s=saver: AIMessage(f"{len(s.window(all))}"))
+            state = graph.invoke({"messages": ["Hi"]}, self.config)
+        self.assertEqual([one.content for one in state["messages"][1::2]], ["1", "3", "5"])
+        self.assertNotIn("fastpaca_turn", held_by(self.client))
+        # The application's own reads have them.
+        reply = self.client.context(self.id).window()["messages"][1]
+        self.assertIn("fastpaca_turn", reply["metadata"])
 
     def test_age(self) -> None:
         self.ask("SECRET")

@@ -15,7 +15,8 @@ Block = dict[str, Any]
 
 def hosted_calls_in(window: Window) -> set[str]:
     """Returns the ids of LangChain's standard blocks for the calls of a provider's own tools."""
-    blocks = (block for entry in window["messages"] for block in _blocks(entry.get("content")))
+    contents = (entry.get("content") for entry in window["messages"])
+    blocks = (block for one in contents if isinstance(one, list) for block in _blocks(one))
     return {
         str(one["id"]) for one in blocks if one.get("type") == "server_tool_call" and "id" in one
     }
@@ -27,6 +28,11 @@ def as_in_window(message: BaseMessage, stored: Message, hosted_calls: set[str]) 
     A message that lacks nothing is returned itself. No message is changed in place.
     """
     content = stored.get("content") or ""
+    has_calls = isinstance(message, AIMessage) and (
+        message.tool_calls or message.invalid_tool_calls
+    )
+    if isinstance(content, str) and content == message.content and not has_calls:
+        return message  # the common case
     if isinstance(message, ToolMessage):
         forms = (content_of(message, text_only=False) or "", content_of(message, text_only=True))
         return message if content in forms else message.model_copy(update={"content": content})

@@ -32,6 +32,13 @@ class StoredList(NamedTuple):
     seqs: list[int]
 
 
+class LiveMessages(NamedTuple):
+    """The saver's messages in the live view. The key of one that it has not read is None."""
+
+    keys: list[bytes | None]
+    seqs: list[int]
+
+
 def record_id(*names: str) -> str:
     return json.dumps(names, ensure_ascii=False, separators=(",", ":"))
 
@@ -39,9 +46,9 @@ def record_id(*names: str) -> str:
 class Batch:
     """Entries to append after `last_seq`. Their seqs hold if nothing else is written first.
 
-    `stored` maps the keys of messages and files to seqs, `live` has the key and seq of each message
-    in the live view, and `lists` are candidates for a base, oldest first. The batch changes none of
-    them, and collects what it adds in `new_keys` and `new_lists`.
+    `stored` maps the keys of messages and files to seqs, and `lists` are candidates for a base,
+    oldest first. The batch changes no argument, and collects what it adds in `new_keys` and
+    `new_lists`.
     """
 
     def __init__(
@@ -49,7 +56,7 @@ class Batch:
         serde: SerializerProtocol,
         last_seq: int,
         stored: Mapping[bytes, int],
-        live: Sequence[tuple[bytes | None, int]],
+        live: LiveMessages,
         lists: Sequence[StoredList],
     ) -> None:
         self.entries: list[Message] = []
@@ -82,7 +89,10 @@ class Batch:
         return value if len(value["data"]) <= INLINE_MAX else self.record(["value"], [value])
 
     def _list(self, messages: list[Keyed]) -> int:
-        seqs = [self._seq_of(place, message) for place, message in enumerate(messages)]
+        # By place first: equal messages without ids have one key, but each has its own seq.
+        places = zip(messages, self._live.keys, self._live.seqs, strict=False)
+        seqs = [seq if one.key == key else self._seq_of(one) for one, key, seq in places]
+        seqs += map(self._seq_of, messages[len(seqs) :])
         fields: dict[str, Any] = {"depth": 0, "items": seqs}
         for base in reversed([*self._lists, *self.new_lists]):
             if base.seqs == seqs:
@@ -104,10 +114,7 @@ class Batch:
             self.new_keys[key] = seq
         return seq
 
-    def _seq_of(self, place: int, keyed: Keyed) -> int:
-        # By place first: equal messages without ids have one key, but each has its own seq.
-        if place < len(self._live) and self._live[place][0] == keyed.key:
-            return self._live[place][1]
+    def _seq_of(self, keyed: Keyed) -> int:
         seq = self.new_keys.get(keyed.key) or self._stored.get(keyed.key)
         if seq is None:
             seq = self.record(["item"], [split(pack(self._serde, keyed.message), self._file)])

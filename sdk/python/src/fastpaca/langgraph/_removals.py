@@ -16,6 +16,8 @@ Write = tuple[str, str, Any]
 
 def without_void_removals(writes: list[Write], channels: Mapping[str, Any]) -> list[Write]:
     """Drops removals of messages that their channel lacks, which LangGraph's reducer rejects."""
+    if not writes:
+        return writes
     ids = {
         name: {REMOVE_ALL, *(message.id for message in value)}
         for name, value in channels.items()

@@ -17,6 +17,7 @@ import weakref
 from langchain_core.runnables import RunnableConfig
 
 from ..errors import FastpacaError
+from ._keys import KeyMemo
 
 #: Only the config of a run has this key. Any other config is the application's, and stays as it is.
 _RUNTIME = "__pregel_runtime"
@@ -49,6 +50,7 @@ class Run:
         self.newest_written = ""
         #: Its writes may wait for the next checkpoint, to share a request with that.
         self.writes_may_wait = True
+        self.memo = KeyMemo()
 
     def note_thread(self, created_at: str | None) -> None:
         """Ties the run to the first thread that it sees."""
@@ -67,6 +69,12 @@ def run_of(config: RunnableConfig, context_id: str) -> Run | None:
         run = _named.get((config.get("metadata") or {}).get(_KEY, ""))
     # A node may run a graph on another thread.
     return run if run and run.context_id == context_id else None
+
+
+def memo_of(config: RunnableConfig, context_id: str) -> KeyMemo:
+    """Returns the memo of a call's run, or a new one outside a run."""
+    run = run_of(config, context_id)
+    return run.memo if run else KeyMemo()
 
 
 def begin_run(config: RunnableConfig, context_id: str) -> Run | None:

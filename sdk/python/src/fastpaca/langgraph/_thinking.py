@@ -21,14 +21,18 @@ def without_stale_thinking(
 ) -> list[list[BaseMessage]]:
     """`groups` has LangChain's messages for each one of the window. They stay unchanged."""
     entries = window["messages"]
-    questions = (at for at, entry in enumerate(entries) if entry.get("role") == "user")
-    question = max(questions, default=-1)
+    questions = (at for at in reversed(range(len(entries))) if entries[at].get("role") == "user")
+    question = next(questions, -1)
     result = []
     for at, (entry, group) in enumerate(zip(entries, groups, strict=True)):
-        if is_stale(window, entry.get("seq", 0)):
+        if any(map(_may_have_thinking, group)) and is_stale(window, entry.get("seq", 0)):
             group = [kept for one in group for kept in without_thinking(one, at > question)]
         result.append(group)
     return result
+
+
+def _may_have_thinking(message: BaseMessage) -> bool:
+    return isinstance(message.content, list) or bool(message.additional_kwargs)
 
 
 def without_thinking(message: BaseMessage, in_running_turn: bool) -> list[BaseMessage]:

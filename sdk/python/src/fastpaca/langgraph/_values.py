@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import base64
 import copy
-import hashlib
-import marshal
-from collections.abc import Container, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any, NamedTuple
 
 from langchain_core.messages import BaseMessage
 from langgraph.checkpoint.serde.base import SerializerProtocol
-from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.types import Send
+
+from ._keys import KeyMemo, fingerprint_of, key_of
 
 #: A serialized value: {"type": the serializer's type, "data": text for JSON, else base64}.
 Packed = dict[str, Any]
@@ -26,8 +25,6 @@ LIST_MIN = 4
 INLINE_BYTES_MAX = 256 * 1024
 #: Message lists are looked for up to this depth. Deeper ones are stored as part of their value.
 DEPTH_MAX = 6
-
-_DEFAULT_SERDE = JsonPlusSerializer()
 
 
 class Keyed(NamedTuple):
@@ -68,29 +65,6 @@ def is_snapshot(value: object) -> bool:
     return type(value).__name__ == "_DeltaSnapshot"
 
 
-def key_of(serde: SerializerProtocol, message: BaseMessage) -> bytes:
-    """Returns a digest that changes with any field. Keys are never stored.
-
-    Identity would not do, because nodes often change a message in place and return it.
-    """
-    return hashlib.blake2b(_fingerprint(serde, message), digest_size=16).digest()
-
-
-def _fingerprint(serde: SerializerProtocol, message: BaseMessage) -> bytes:
-    kind = type(message)
-    try:
-        # Every step hashes every message, and marshal is the fastest exact encoding. Version 2 is
-        # the last one whose output does not depend on which objects are shared.
-        fields = (kind.__module__, kind.__qualname__, vars(message), message.model_extra or None)
-        return marshal.dumps(fields, 2)
-    except ValueError:  # a field holds an instance of a class
-        pass
-    try:
-        return _DEFAULT_SERDE.dumps_typed(message)[1]  # an encrypting serde differs on each call
-    except TypeError:
-        return serde.dumps_typed(message)[1]
-
-
 def is_message_list(value: object) -> bool:
     # The generic isinstance check of pydantic's metaclass is slow enough to dominate a step.
     return type(value) is list and all(
@@ -99,12 +73,15 @@ def is_message_list(value: object) -> bool:
 
 
 def keyed(
-    serde: SerializerProtocol, messages: Sequence[BaseMessage], stored: Container[bytes]
+    serde: SerializerProtocol,
+    messages: Sequence[BaseMessage],
+    stored: Container[bytes],
+    memo: KeyMemo,
 ) -> list[Keyed]:
     """Returns the messages with their keys. New ones are copied, since the graph keeps running."""
+    messages = list(messages)  # a node may change the list, too
     result = []
-    for message in messages:
-        key = key_of(serde, message)
+    for key, message in zip(memo.keys_of(serde, messages), messages, strict=True):
         if key not in stored:
             message = _snapshot(message)
             key = key_of(serde, message)  # the reducer may have assigned an id meanwhile
@@ -120,7 +97,11 @@ def _snapshot(message: BaseMessage) -> BaseMessage:
 
 
 def capture(
-    serde: SerializerProtocol, value: object, stored: Container[bytes], whole: bool = False
+    serde: SerializerProtocol,
+    value: object,
+    stored: Container[bytes],
+    memo: KeyMemo,
+    whole: bool = False,
 ) -> Captured:
     """Serializes a value. With `whole`, a value that is a message list is always taken out."""
     lists: dict[Path, list[Keyed]] = {}
@@ -130,33 +111,40 @@ def capture(
         return (
             len(messages) >= LIST_MIN
             or any(key in stored for key, _ in messages)
-            or sum(len(_fingerprint(serde, message)) for _, message in messages) > INLINE_BYTES_MAX
+            or sum(len(fingerprint_of(serde, one.message)) for one in messages) > INLINE_BYTES_MAX
         )
 
-    def strip(node: Any, path: Path) -> object:
-        if len(path) > DEPTH_MAX:
-            return node
-        if type(node) is list and node and is_message_list(node):
-            messages = keyed(serde, node, stored)
-            if not (whole and path == root) and not worth_a_record(messages):
-                return node
-            lists[path] = messages
-            return []
-        if type(node) is list:
-            return [strip(child, (*path, index)) for index, child in enumerate(node)]
-        if type(node) is dict:
-            return {
-                name: strip(child, (*path, name)) if type(name) is str else child
-                for name, child in node.items()
-            }
-        if is_snapshot(node):
-            return node._replace(value=strip(node.value, (*path, "value")))
-        if type(node) is Send:  # prebuilt agents send the whole state along with each tool call
-            node = copy.copy(node)
-            node.arg = strip(node.arg, (*path, "arg"))
-        return node
+    def take_out(found: list[BaseMessage], path: Path) -> list[BaseMessage]:
+        messages = keyed(serde, found, stored, memo)
+        if not (whole and path == root) and not worth_a_record(messages):
+            return found
+        lists[path] = messages
+        return []
 
-    return Captured(pack(serde, strip(value, ())), lists, root)
+    return Captured(pack(serde, _map_lists(value, (), take_out)), lists, root)
+
+
+def _map_lists(
+    node: Any, path: Path, replace: Callable[[list[BaseMessage], Path], object]
+) -> object:
+    """Returns a copy of a value in which each list of messages is replaced."""
+    if len(path) > DEPTH_MAX:
+        return node
+    if type(node) is list and node and is_message_list(node):
+        return replace(node, path)
+    if type(node) is list:
+        return [_map_lists(child, (*path, index), replace) for index, child in enumerate(node)]
+    if type(node) is dict:
+        return {
+            name: _map_lists(child, (*path, name), replace) if type(name) is str else child
+            for name, child in node.items()
+        }
+    if is_snapshot(node):
+        return node._replace(value=_map_lists(node.value, (*path, "value"), replace))
+    if type(node) is Send:  # prebuilt agents send the whole state along with each tool call
+        node = copy.copy(node)
+        node.arg = _map_lists(node.arg, (*path, "arg"), replace)
+    return node
 
 
 def put_back(value: Any, path: Sequence[str | int], messages: list[BaseMessage]) -> Any:
