@@ -41,6 +41,24 @@ def sent() -> Iterator[list[Request]]:
         yield requests
 
 
+@contextlib.contextmanager
+def writes_first() -> Iterator[None]:
+    """Makes the writes of each step wait, and its checkpoint come after them."""
+    put = FastpacaSaver.put
+
+    def late(saver: FastpacaSaver, config: Any, checkpoint: Any, metadata: Any, *rest: Any) -> Any:
+        given = config["configurable"]
+        waiting = saver._thread(given["thread_id"], config).waiting
+        while metadata["source"] == "loop" and not any(
+            one.step.checkpoint == given["checkpoint_id"] for one in list(waiting._writes)
+        ):
+            time.sleep(0.001)
+        return put(saver, config, checkpoint, metadata, *rest)
+
+    with mock.patch.object(_writes, "WAIT_MAX", 60), mock.patch.object(FastpacaSaver, "put", late):
+        yield
+
+
 def held_by(client: Client) -> str:
     return repr(client._core._transport.windows._windows)
 
@@ -72,7 +90,7 @@ class Case(unittest.TestCase):
 
 
 class Requests(Case):
-    @mock.patch.object(_writes, "WAIT_MAX", 60)
+    @writes_first()
     def test_writes_share_the_request_of_the_next_checkpoint(self) -> None:
         with sent() as requests:
             self.ask("first")
@@ -161,6 +179,7 @@ class SharedRequests(Case):
     def stored_tasks(self) -> list[str]:
         return [task for task, _, _ in self.read(self.cold, self.parent).pending_writes]
 
+    @writes_first()
     def test_an_agent_takes_five_requests_and_six_in_a_new_thread(self) -> None:
         self.config = new_thread()
         for expected in (6, 5, 5):
@@ -184,6 +203,12 @@ class SharedRequests(Case):
             self.write("a", "notes", 1).result(30)
         self.assertEqual(self.stored_tasks(), ["a"])
         self.write("b", "notes", 1).result(30)  # the run waits no more
+
+    def test_the_checkpoint_overtakes_the_writes(self) -> None:
+        self.put()
+        self.write("a", "notes", 1).result(30)
+        self.assertEqual(self.stored_tasks(), ["a"])
+        self.assert_cache_is_right()
 
     def test_a_delta_channel(self) -> None:
         write = self.waiting_write("a", "messages", [HumanMessage("New", id="n")])

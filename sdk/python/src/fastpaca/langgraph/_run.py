@@ -50,6 +50,8 @@ class Run:
         self.newest_written = ""
         #: Its writes may wait for the next checkpoint, to share a request with that.
         self.writes_may_wait = True
+        #: By namespace, the newest checkpoint whose successor it has stored, or has tried to.
+        self.continued: dict[str, str] = {}
         self.memo = KeyMemo()
 
     def note_thread(self, created_at: str | None) -> None:

@@ -32,6 +32,10 @@ class Step(NamedTuple):
     namespace: str
     checkpoint: str
 
+    def is_over(self) -> bool:
+        """Reports whether the call for the next checkpoint has looked for writes already."""
+        return self.run is None or self.checkpoint <= self.run.continued.get(self.namespace, "")
+
 
 @dataclass(eq=False)
 class TaskWrites:
@@ -84,9 +88,11 @@ class WaitingWrites:
         with self._lock:
             # Waiting calls occupy the pool that runs the tasks, so only one of a step waits.
             is_first = all(one.step != writes.step for one in self._writes)
+            # The checkpoint's call is in another thread, and may have overtaken this one.
+            waits = is_first and not writes.step.is_over()
             self._writes.append(writes)
         try:
-            has_timed_out = is_first and not writes.stored.wait(WAIT_MAX)
+            has_timed_out = waits and not writes.stored.wait(WAIT_MAX)
             if has_timed_out and writes.step.run:
                 # LangGraph may hold the checkpoint back until the writes are stored, as it does
                 # for a delta channel. Then every step would be delayed.
@@ -97,12 +103,14 @@ class WaitingWrites:
                 self._writes.remove(writes)
 
     @contextmanager
-    def take(self, step: Step) -> Iterator[Sequence[TaskWrites]]:
+    def take(self, step: Step, *, ends_step: bool) -> Iterator[Sequence[TaskWrites]]:
         """Yields the writes of a step for the block to store. Hold the thread's lock meanwhile.
 
         If the block fails, their own calls try again.
         """
         with self._lock:
+            if ends_step and step.run and not step.is_over():
+                step.run.continued[step.namespace] = step.checkpoint
             taken = [one for one in self._writes if one.step == step and not one.stored.is_set()]
         yield taken
         for one in taken:
