@@ -17,6 +17,7 @@ from test_agents import facts_of, text_of
 
 from fastpaca import AsyncClient, FastpacaError, FastpacaWarning
 from fastpaca._agents_items import key_of
+from fastpaca._agents_keys import ItemKeys
 from fastpaca.agents import FastpacaSession
 
 OPENING = [{"role": "user", "content": "TASK"}, {"role": "assistant", "content": "PLAN"}]
@@ -118,6 +119,32 @@ class Window(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(key_of(item), key_of({"content": (part,), "id": "x", "role": "user"}))
         for change in ({"n": [True, None]}, {"n": [None, 1]}, {"text": "b"}, {"id": "x"}):
             self.assertNotEqual(key_of(item), key_of({**item, "content": [{**part, **change}]}))
+
+    async def test_only_new_items_get_a_key(self):
+        await self.session.add_items([{**GO, "content": f"{n}"} for n in range(40)])
+        for _ in range(2):
+            session = self.session_of("u7", self.chat.id)
+            with mock.patch("fastpaca._agents_keys.key_of", wraps=key_of) as named:
+                await Runner.run(self.agent(0), "go", **session.run_options())
+        self.assertEqual(named.call_count, 3, "the last exchange and the question")
+        await self.chat.purge()
+        self.assertEqual(self.client._transport.windows._windows, {})
+
+    def test_keys_follow_every_change(self):
+        keys = ItemKeys(self.chat)
+        items = [{"role": "user", "content": [{"n": n}]} for n in range(4)]
+        for change in (
+            lambda: None,
+            lambda: items.append(GO),
+            lambda: items[1]["content"][0].update(n=True),  # which equals 1
+            items.pop,
+            lambda: items.append(MappingProxyType(GO)),
+            items.pop,
+            items.reverse,
+            items.clear,
+        ):
+            change()
+            self.assertEqual([*keys.of(items)], [*map(key_of, items)])
 
     async def test_a_call_without_a_result_passes_the_filter(self):
         call = {"type": "function_call", "call_id": "c", "name": "pay", "arguments": '"secret"'}

@@ -19,6 +19,7 @@ from ._adapters import QUESTION_PURGED, warn_over_budget, window_of
 from ._agents_calls import ITEM_STEPS
 from ._agents_items import History, fields_of, is_item, kind_of, message_of, rendered_item_of
 from ._agents_items import key_of as _key
+from ._agents_keys import ItemKeys
 from ._agents_thinking import rejected_items
 from ._context import AsyncContext
 from ._edits import has_edit, has_lost_summary
@@ -48,18 +49,20 @@ class _Entry(Candidate):
 class Run:
     """What a session knows of its current run. Items are known by their content."""
 
-    def __init__(self, context: AsyncContext, window: History) -> None:
+    def __init__(self, context: AsyncContext, window: History, keys: ItemKeys) -> None:
         """Begins a run whose runner has got this window."""
         self._context = context
         self.window = window
         self._preview = Preview(context)
         self._foreign = SourceCache()
+        self._keys = keys
+        history = keys.of_history([item for item, _ in window.items])
         # By key. Equal items have an entry each, in their order.
         self._entries: defaultdict[bytes, list[_Entry]] = defaultdict(list)
         # The stored items that begin an unchanged input. None if the input is known to differ.
         self._stored: list[_Entry] | None = [
-            self._add(item, seq, has_seq(window.record, "shortened", seq))
-            for item, seq in window.items
+            self._add(item, seq, has_seq(window.record, "shortened", seq), key)
+            for key, (item, seq) in zip(history, window.items, strict=True)
         ]
         self._last_call: Selection[_Entry] | None = None
         self._awaits_reply = False
@@ -101,9 +104,11 @@ class Run:
         lacking = {seq for _, seq in self.window.items if seq} - {one.seq for one in stored}
         self._stored = stored if is_intact and not lacking else None
 
-    def _add(self, item: Any, seq: int | None = None, shortened: bool = False) -> _Entry:
+    def _add(
+        self, item: Any, seq: int | None = None, shortened: bool = False, key: bytes = b""
+    ) -> _Entry:
         entry = _Entry(b"", "role" not in fields_of(item), seq, shortened)
-        self._entries[_key(item)].append(entry)
+        self._entries[key or _key(item)].append(entry)
         return entry
 
     def without_stale(self, input: Sequence[Any], dropped: set[Candidate]) -> list[Any]:
@@ -174,7 +179,7 @@ class Run:
         self, input: Sequence[Any], unfiltered: Sequence[Any], instructions: str, budget: int | None
     ) -> list[Any] | None:
         """Returns the items that the model gets, or None if `without_stale` must run again."""
-        keys = [*map(_key, input)]
+        keys = self._keys.of(input)
         is_unfiltered = len(input) == len(unfiltered) and all(map(operator.is_, input, unfiltered))
         unfiltered_keys = keys if is_unfiltered else [*map(_key, unfiltered)]
         if self._last_call is None:
@@ -188,7 +193,7 @@ class Run:
                 if entry not in items and entry not in self._stale:
                     break
             else:
-                entry = self._add(item)
+                entry = self._add(item, key=key)
             items[entry] = item
         entries, count = list(items), len(self._stored or ())
         history = entries[:count] == self._stored and not self.window.lacks_questions
