@@ -186,7 +186,14 @@ class SharedRequests(Case):
             saver = FastpacaSaver(self.client)
             graph = chat_graph(saver, lambda all, s=saver: AIMessage(f"{len(s.window(all))}"))
             with sent() as requests:
-                graph.invoke({"messages": ["Hi"]}, self.config, durability="sync")
+                graph.invoke({"messages": ["Hi"]}, self.config)
+            self.assertEqual(len(requests), expected)
+
+    def test_with_sync_durability_each_call_is_one_request(self) -> None:
+        graph, config = chat_graph(FastpacaSaver(self.client)), new_thread()
+        for expected in (7, 6):
+            with sent() as requests:
+                graph.invoke({"messages": ["Hi"]}, config, durability="sync")
             self.assertEqual(len(requests), expected)
 
     def test_tasks_of_one_step(self) -> None:

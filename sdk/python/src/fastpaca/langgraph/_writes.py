@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import WRITES_IDX_MAP
 
 from ._records import Batch
@@ -23,6 +24,14 @@ from ._values import Captured
 WAIT_MAX = 0.05
 #: Writes with more characters do not wait. A request that is too large would fail for both calls.
 SHARED_SIZE_MAX = 32_768
+
+
+def allows_waiting(config: RunnableConfig) -> bool:
+    """Reports whether the settings of a run let its writes wait."""
+    # With "sync" a write is due at once, and with "exit" no checkpoint follows it.
+    durability = config.get("configurable", {}).get("__pregel_durability", "async")
+    # With a limit, the call that writes would wait for may itself wait for their place.
+    return durability == "async" and not config.get("max_concurrency")
 
 
 class Step(NamedTuple):
