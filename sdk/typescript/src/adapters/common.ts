@@ -213,10 +213,19 @@ export async function sha256(text: string): Promise<string> {
 
 /** Equal values have the same text, whatever the order of their members. */
 export function canonical(value: unknown): string {
-  return JSON.stringify(value, (_, member) => {
-    if (typeof member !== 'object' || member === null || Array.isArray(member)) return member;
-    return Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)));
-  });
+  // A replacer would take JSON.stringify off its fast path.
+  return JSON.stringify(sorted(value, ''));
+}
+
+/** Returns a copy of a value whose objects have their fields in order. `name` is the argument for its `toJSON`. */
+function sorted(given: any, name: string | number): unknown {
+  const value = typeof given?.toJSON === 'function' ? given.toJSON(String(name)) : given;
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(sorted);
+  // In an ordinary object, an assignment to __proto__ would add no field.
+  const copy: Record<string, unknown> = Object.hasOwn(value, '__proto__') ? Object.create(null) : {};
+  for (const field of Object.keys(value).sort()) copy[field] = sorted(value[field], field);
+  return copy;
 }
 
 /** Cuts a list into requests that the server takes: 1000 messages, and 8 MiB at most. */

@@ -46,7 +46,11 @@ export function noteFor(file: ContentPart): ContentPart {
 
 /** Returns the parts of messages. A tool's result counts as the parts that it has. */
 export function partsIn(messages: readonly HasContent[]): ContentPart[] {
-  return messages.flatMap(({ content }) => listOf(content).flatMap(part => listOf(resultPartsOf(part) ?? [part])));
+  const parts: ContentPart[] = [];
+  for (const { content } of messages) {
+    for (const part of listOf(content)) parts.push(...listOf(resultPartsOf(part) ?? [part]));
+  }
+  return parts;
 }
 
 /** Returns a message with other parts. It is a copy of the same class, unless all parts have stayed. */

@@ -8,9 +8,10 @@
  */
 import type { ModelMessage } from 'ai';
 import { liftFiles } from './files.js';
-import { isNoteId, isSame, type Part } from './messages.js';
+import { isNoteId, type Part } from './messages.js';
 import { shortenAroundFiles, shortenLike } from './model.js';
 import type { Losses } from './record.js';
+import { isSame } from '../json.js';
 
 /** An id that the server gives to a call whose own id is taken. */
 const MADE_UP_ID = /^call_(summary_)?\d+_\d+_*$/;

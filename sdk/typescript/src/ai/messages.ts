@@ -1,7 +1,6 @@
 /** Messages as the store has them, and as `useChat` and the model need them. */
 import type { UIMessage } from 'ai';
 import { asText } from '../adapters/foreign.js';
-import { stringify } from '../json.js';
 
 /** A part of any type, as the store and the browser send it. */
 export interface Part {
@@ -73,15 +72,6 @@ export function joinSteps(stored: Stored[]): UIMessage[] {
 /** Returns a reply that a page has missed. Of one that another program has stored it has the text. */
 export function toReply(stored: Stored): UIMessage {
   return toUI(isUI(stored) ? stored : { ...stored, parts: undefined, content: asText({ ...stored }).content });
-}
-
-/** Reports whether two values have the same JSON, whatever the order of their fields. */
-export function isSame(a: any, b: any): boolean {
-  if (a === b) return true;
-  const isPlain = (value: any) => typeof value === 'object' && value !== null && typeof value.toJSON !== 'function';
-  if (!isPlain(a) || !isPlain(b)) return stringify(a) === stringify(b);
-  if (Array.isArray(a) !== Array.isArray(b)) return false;
-  return Object.keys({ ...a, ...b }).every(name => isSame(a[name], b[name]));
 }
 
 /** Says whether there is something to store: a model that failed at once leaves only a step. */

@@ -2,7 +2,8 @@
 import { convertToModelMessages, type ModelMessage, type ToolSet } from 'ai';
 import { hasSignature } from '../adapters/thinking.js';
 import { splitFiles } from './files.js';
-import { isSame, toUI, type Part, type Stored } from './messages.js';
+import { toUI, type Part, type Stored } from './messages.js';
+import { isSame } from '../json.js';
 
 /** The notes that the server puts in the place of a tool's result, or of its middle. */
 const CLEARED = /^\[Tool result removed to save space: seq \d+\]$/;

@@ -1,9 +1,10 @@
 /** Keeps the record of a window exact where the model gets more or less than that window. */
-import { isSame, type Stored } from './messages.js';
+import { type Stored } from './messages.js';
 import { QUOTATION_SEQ } from './recall.js';
 import { isEdited, isSummaryStale } from '../adapters/edits.js';
 import { union } from '../adapters/preview.js';
 import type { ContextWindow, TurnRecord } from '../types.js';
+import { isSame } from '../json.js';
 
 /** Messages in the format of `useChat`, and their record. A summary has the seq 0. */
 export interface Selection {
