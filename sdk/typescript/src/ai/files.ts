@@ -51,7 +51,8 @@ export function liftFiles(message: ModelMessage, tagged: boolean): ModelMessage 
     const parts = files.map(({ mediaType, data }) => (tagged ? { type: 'file', mediaType, data: { type: 'data', data } } : { type: 'media', mediaType, data }));
     return { ...part, output: { ...part.output, type: 'content', value: [{ type: 'text', text }, ...parts] } };
   });
-  return { ...message, content } as ModelMessage;
+  const isUnchanged = content.every((part, n) => part === message.content[n]);
+  return isUnchanged ? message : ({ ...message, content } as ModelMessage);
 }
 
 /** Returns the JSON of a result with a note in the place of each file, and these files. */

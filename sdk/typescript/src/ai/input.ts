@@ -31,7 +31,7 @@ interface Entry extends Unit {
   /** The form in which the next input should have it. */
   expected: ModelMessage;
   /** The application has changed what it says. */
-  isRedacted?: boolean;
+  isRedacted: boolean;
 }
 
 /** The input of a model call, and the entry of each message that is no addition. */
@@ -62,7 +62,7 @@ export class Inputs {
   /** Notes stored messages that the next input will have. `known` are earlier forms of some. */
   expect(units: Unit[], known: Unit[] = []): void {
     const keys = new Set(known.map(({ message }) => keyOf(message)));
-    const added = units.filter(({ message }) => !keys.has(keyOf(message))).map(newEntry);
+    const added = units.filter(({ message }) => keys.size === 0 || !keys.has(keyOf(message))).map(newEntry);
     this.entries.push(...added);
     this.expected.push(...added);
   }
@@ -127,33 +127,31 @@ export class Inputs {
   /** Returns the entry of each unit of a window. Of equal messages it is the one with its id, or else the newest. */
   private entriesOf(window: Unit[], reply: string | undefined): Entry[] {
     const { hides } = this;
+    const byId = Map.groupBy(this.entries, entry => entry.from);
     for (const unit of window) {
-      if (unit.from !== reply && this.isEdit(unit)) this.edits.add(unit.seq);
+      if (unit.from !== reply && isEdit(unit, byId.get(unit.from))) this.edits.add(unit.seq);
     }
     // An edit may keep the ids of its calls. All its units count as new, so that no call loses its result.
     const matches = (unit: Unit, entry: Entry) => (unit.seq === entry.seq || !this.edits.has(unit.seq)) && isVersionOf(unit, entry);
-    const free = [...this.entries];
-    const found: Entry[] = [];
-    for (const unit of [...window].reverse()) {
-      let place = lastIndex(free, entry => entry.from === unit.from && matches(unit, entry));
-      if (place < 0) place = lastIndex(free, entry => matches(unit, entry));
-      if (place >= 0) {
-        found.push(...free.splice(place, 1));
-        continue;
+    const found = new Set<Entry>();
+    for (const unit of window.toReversed()) {
+      const isFreeMatch = (entry: Entry) => !found.has(entry) && matches(unit, entry);
+      let entry = byId.get(unit.from)?.findLast(isFreeMatch) ?? this.entries.findLast(isFreeMatch);
+      if (!entry) {
+        entry = newEntry(unit); // a new summary or an edited message, for example
+        if (hides && unit.from !== reply && !isNoteId(unit.from)) entry.own = undefined;
+        this.entries.unshift(entry);
       }
-      const entry = newEntry(unit); // a new summary or an edited message, for example
-      if (hides && unit.from !== reply && !isNoteId(unit.from)) entry.own = undefined;
-      this.entries.unshift(entry);
-      found.push(entry);
+      found.add(entry);
     }
-    return found.reverse();
+    return [...found].reverse();
   }
+}
 
-  private isEdit({ from, seq, message }: Unit): boolean {
-    const known = this.entries.filter(entry => entry.from === from);
-    const isNewer = known.length > 0 && known.every(entry => entry.seq < seq);
-    return isNewer && !known.some(entry => isSame(entry.message, message));
-  }
+/** Reports whether a unit has replaced the `known` ones with its id, and says something else. */
+function isEdit({ seq, message }: Unit, known: Entry[] = []): boolean {
+  const isNewer = known.length > 0 && known.every(entry => entry.seq < seq);
+  return isNewer && !known.some(entry => isSame(entry.message, message));
 }
 
 /**
@@ -179,14 +177,8 @@ function arrange({ given, sources }: Compared, selected: Entry[]): (Entry | Mode
   return items.flat();
 }
 
-function lastIndex(entries: Entry[], matches: (entry: Entry) => boolean): number {
-  let place = entries.length - 1;
-  while (place >= 0 && !matches(entries[place])) place--;
-  return place;
-}
-
-function newEntry(unit: Unit): Entry {
-  return { ...unit, own: unit.message, expected: unit.message };
+function newEntry({ from, seq, message }: Unit): Entry {
+  return { from, seq, message, own: message, expected: message, isRedacted: false };
 }
 
 function isIntact({ own, isRedacted }: Entry): boolean {
@@ -217,6 +209,10 @@ function contentOf(message: ModelMessage): unknown[] {
 
 /** Returns for each given message its index among the expected ones, or -1 if it is an addition. */
 function align(given: ModelMessage[], expected: ModelMessage[]): number[] {
+  // Most applications change nothing. A key takes time for the length of its text, so only new objects get one.
+  const isInPlace = (message: ModelMessage, n: number) => message === expected[n] || keyOf(message) === keyOf(expected[n]);
+  if (given.length === expected.length && given.every(isInPlace)) return [...given.keys()];
+
   const byKey = new Map<string, number[]>();
   for (const [place, message] of expected.entries()) {
     const key = keyOf(message);
@@ -268,6 +264,7 @@ function textKeyOf(message: ModelMessage): string {
 
 /** Reports whether `a` is the stored message `b`, as a later window has it. */
 function isVersionOf(a: Unit, b: Unit): boolean {
+  if (a.message === b.message) return true;
   const { role } = a.message;
   // All notes for omitted replies have the same text.
   const isKnownById = role === 'user' || isNoteId(a.from);
@@ -307,7 +304,12 @@ function withServersChanges(own: ModelMessage, stored: ModelMessage, served: Mod
 
 /** Makes a message of each result. The SDK groups them in one way in a run, and in another when it converts. */
 function splitResults(messages: ModelMessage[]): ModelMessage[] {
-  return messages.flatMap<ModelMessage>(message => (message.role === 'tool' ? message.content.map(part => ({ ...message, content: [part] })) : [message]));
+  const split: ModelMessage[] = [];
+  for (const message of messages) {
+    if (message.role !== 'tool' || message.content.length === 1) split.push(message);
+    else split.push(...message.content.map(part => ({ ...message, content: [part] })));
+  }
+  return split;
 }
 
 function joinResults(messages: ModelMessage[]): ModelMessage[] {

@@ -15,6 +15,8 @@ import type { Report } from '../adapters/report.js';
 const STOPPED = 'The answer ended before this tool had finished.';
 /** The SDK's reasons for a response that the provider has ended. A broken stream has `error` or `other`. */
 const FINISHED = new Set(['stop', 'length', 'tool-calls', 'content-filter']);
+/** The states of parts that `settle` need not look at. */
+const SETTLED_STATES = new Set([undefined, 'done', 'output-available']);
 /** The fields of a part that have an object for each provider. */
 const METADATA = ['providerMetadata', 'callProviderMetadata', 'resultProviderMetadata'];
 
@@ -23,6 +25,7 @@ const METADATA = ['providerMetadata', 'callProviderMetadata', 'resultProviderMet
  * would make every following request fail.
  */
 export function settle<M extends UIMessage>(message: M): M {
+  if (message.parts.every(({ state }: Part) => SETTLED_STATES.has(state))) return message;
   const parts = splitSteps(abandonRunning(message.parts, STOPPED)).flatMap(step => {
     const settled = step.filter(part => !(isTool(part) && part.state === 'input-streaming')).map(settlePart);
     return [...step, ...settled].some(isCutOff) ? selfContained(settled) : settled;
@@ -57,7 +60,7 @@ export function detachUnfinished(window: Stored[]): Stored[] {
 export function detachEarlier(window: Stored[]): Stored[] {
   const question = window.map(({ role }) => role).lastIndexOf('user');
   return window.map((message, n) => {
-    if (n > question || message.role !== 'assistant' || !message.parts) return message;
+    if (n > question || message.role !== 'assistant' || !message.parts?.some(mayRefer)) return message;
     return { ...message, parts: splitSteps(message.parts).flatMap(detachFinished) };
   });
 }
@@ -79,10 +82,15 @@ function detachFinished(step: Part[]): Part[] {
 
 /** Makes the steps self-contained whose parts show that they were cut off, and with `doubtsLast` also the last one. */
 export function detachCutOff<M extends { role: string; parts?: Part[] }>(message: M, { doubtsLast = false } = {}): M {
-  if (message.role !== 'assistant' || !message.parts) return message;
+  if (message.role !== 'assistant' || !message.parts?.some(mayRefer)) return message;
   const steps = splitSteps(message.parts);
   const isUnfinished = (step: Part[]) => step.some(isCutOff) || (doubtsLast && step === steps.at(-1));
   return { ...message, parts: steps.flatMap(step => (isUnfinished(step) ? selfContained(step) : step)) };
+}
+
+/** Reports whether a part has any of the fields that can refer to the provider's storage. */
+function mayRefer(part: Part): boolean {
+  return Boolean(part.providerExecuted) || METADATA.some(field => part[field]);
 }
 
 function isCutOff({ state, errorText }: Part): boolean {
