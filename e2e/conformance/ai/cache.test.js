@@ -1,8 +1,11 @@
-// saveChat does not read again what loadChat has just read.
+// The functions for the AI SDK do not read or convert again what they hold.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { tool } from 'ai';
+import { z } from 'zod';
 import { createClient } from '@fastpaca/fastpaca';
 import { loadChat, saveChat } from '@fastpaca/fastpaca/ai';
+import { Page, backEnd, call, words } from './rig.js';
 
 const baseUrl = process.env.FASTPACA_URL;
 const other = { client: createClient({ baseUrl, windowCacheBytes: 0 }) };
@@ -53,4 +56,32 @@ test('a save does not continue a later chat with the same id and version', async
   await saveChat({ id, messages: [say('user', 'Anew'), say('assistant', 'Two.')] }, other);
   await assert.rejects(save([...loaded, say('user', 'Next')]), /share no id/);
   assert.deepEqual(await storedTexts(id), ['Anew', 'Two.']);
+});
+
+test('a reply converts an earlier result once, and again after its edit', async () => {
+  const id = crypto.randomUUID();
+  const result = output => ({ type: 'tool-stock', toolCallId: 'old', state: 'output-available', input: {}, output });
+  const reply = { id: 'a1', role: 'assistant', parts: [result('OLD')] };
+  await saveChat({ id, messages: [say('user', 'q1'), reply] }, other);
+  const converted = [];
+  const stock = tool({
+    inputSchema: z.object({}),
+    async execute(_, { toolCallId }) {
+      if (toolCallId === 'c3') await other.client.conversation(id).putMessage('a1', { ...reply, parts: [result('EDITED')] });
+      return 'new';
+    },
+    toModelOutput({ output }) {
+      converted.push(output);
+      return { type: 'text', value: output };
+    },
+  });
+  const script = function* (_, n) {
+    if (n <= 3) yield call('stock', {}, `c${n}`);
+    else yield* words('Done.');
+  };
+  const { handle, calls, errors } = backEnd(script, { tools: { stock } });
+  await (await Page.load(id, handle)).sendMessage({ text: 'q2' });
+  assert.deepEqual(errors, []);
+  assert.deepEqual(calls.map(prompt => /OLD|EDITED/.exec(JSON.stringify(prompt))[0]), ['OLD', 'OLD', 'OLD', 'EDITED']);
+  assert.deepEqual(converted.filter(output => output !== 'new'), ['OLD', 'EDITED']);
 });
