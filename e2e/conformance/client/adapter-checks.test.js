@@ -134,3 +134,17 @@ test('a token that may only append works with an owner', async () => {
   await new FastpacaSession({ ...config, apiKey: token, sessionId, owner }).addItems([{ role: 'user', content: 'Hi' }]);
   assert.equal((await client.conversation(sessionId).info()).last_seq, 1);
 });
+
+test('a token that may only view gets nothing of a chat that its client has loaded with more rights', async () => {
+  const id = crypto.randomUUID();
+  let key = config.apiKey;
+  const options = { client: createClient({ ...config, apiKey: () => key }), owner, includeSystem: true };
+  const { token } = await options.client.createToken({ owner, scopes: ['view'] });
+  await saveChat({ id, messages: [{ ...say('prompt'), role: 'system' }, say('q')] }, options);
+  const loadedIds = async () => (await loadChat(id, options)).map(message => message.id);
+  assert.deepEqual(await loadedIds(), ['prompt', 'q']);
+  key = token;
+  assert.deepEqual(await loadedIds(), ['q']);
+  key = config.apiKey;
+  assert.deepEqual(await loadedIds(), ['prompt', 'q']);
+});

@@ -25,7 +25,7 @@ import { FastpacaError } from './errors.js';
 import { notOwned } from './owner.js';
 import { forPin, isPinned, pin, pinAtUpsert } from './pin.js';
 import { preconditionsIn } from './restrictions.js';
-import type { ContextConfig } from './types.js';
+import type { ContextConfig, ContextInfo } from './types.js';
 
 export type { Answer, AnswerInput, Answerer, ModelArguments } from './ai/answer.js';
 export type { PrepareStep } from './ai/steps.js';
@@ -103,13 +103,17 @@ function creation({ context, budgetTokens }: ChatOptions): ContextConfig | undef
 }
 
 /** Is `chatOf` for a call that writes nothing. It fails for another user's chat, which would pass for a new one. */
-async function shownChatOf(method: string, id: string, options: ChatOptions, { active = false } = {}): Promise<Chat> {
+async function shownChatOf(method: string, id: string, options: ChatOptions): Promise<Chat> {
   const chat = await chatOf(method, id, options);
-  if (!serverOwnerOf(chat.client)) return chat;
-  const info = await found(chat.context.info());
-  if (info && active && info.status !== 'active') throw notOwned();
-  if (!info) await chat.requireFreeId();
+  if (serverOwnerOf(chat.client)) await ownInfoOf(chat);
   return chat;
+}
+
+/** Returns the info of an owner's chat, or undefined if it is new. Fails for another user's chat. */
+async function ownInfoOf(chat: Chat): Promise<ContextInfo | undefined> {
+  const info = await found(chat.context.info(forPin()));
+  if (!info) await chat.requireFreeId();
+  return info;
 }
 
 function hidesSystem({ owner, client, includeSystem }: ChatOptions): boolean {
@@ -117,9 +121,15 @@ function hidesSystem({ owner, client, includeSystem }: ChatOptions): boolean {
   return !(includeSystem ?? !isForUser);
 }
 
-function loadNewest(chat: Chat, limit: number | undefined): Promise<{ shown: Shown[] }> {
+async function loadShown(chat: Chat, options: LoadOptions): Promise<{ shown: Shown[] }> {
+  const { limit, before } = options;
+  const hasOwner = serverOwnerOf(chat.client) !== undefined;
+  const info = hasOwner ? await ownInfoOf(chat) : undefined;
+  if (info && info.status !== 'active') throw notOwned();
+  if (before !== undefined) return chat.loadBefore(before, limit, hidesSystem(options));
   beginTurn(chat.client, chat.context.id);
-  return chat.load(limit === undefined ? 1 : -limit);
+  if (hasOwner && !info) return { shown: [] };
+  return chat.load(limit === undefined ? 1 : -limit, info);
 }
 
 /**
@@ -130,10 +140,10 @@ export async function loadChat<M extends UIMessage = UIMessage>(
   id: string,
   options: LoadOptions = {},
 ): Promise<M[]> {
-  const { limit, before } = options;
+  const { limit } = options;
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
-  const chat = await shownChatOf('loadChat', id, options, { active: true });
-  const { shown } = before === undefined ? await loadNewest(chat, limit) : await chat.loadBefore(before, limit, hidesSystem(options));
+  const chat = await chatOf('loadChat', id, options);
+  const { shown } = await loadShown(chat, options);
   const messages = shown.map(({ message }) => detachCutOff(message as M));
   if (!hidesSystem(options)) return messages;
   const visible = messages.filter(({ role }) => role !== 'system');
