@@ -18,7 +18,7 @@ import { Preview, hasSeq, isShortened, renumber, union, type Candidate, type Num
 import { withStandIns } from '../adapters/stand-ins.js';
 import { withoutStaleThinking } from './thinking.js';
 import type { ContextWindow, TurnRecord } from '../types.js';
-import { stringify } from '../json.js';
+import { isSame, stringify } from '../json.js';
 
 /** Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a result, and its reasoning. */
 export interface History {
@@ -192,10 +192,10 @@ export class Run {
   /** Returns the items that the model gets, or undefined if the input must pass `withoutStale` again. */
   async select({ input, instructions, unfiltered, restored }: Filtered, budgetTokens: number | undefined): Promise<AgentInputItem[] | undefined> {
     if (input.length === 0) return input;
-    this.firstKeys ??= new Set(unfiltered.map(keyOf));
     const isNested = this.isNested(unfiltered);
     const items = this.identify(input);
     const entries = [...items.keys()];
+    this.firstKeys ??= keysOf(unfiltered, items);
     if (!this.hasCalls) this.question = this.newestQuestions(unfiltered, input);
     const isUnchanged = this.stored?.every((entry, n) => entry === entries[n]) ?? false;
     const history = isUnchanged && !this.window.isMiscounted && !this.window.lacksQuestions;
@@ -278,11 +278,13 @@ export class Run {
     const { messages, record } = read.window;
     const foreign = messages.filter(({ metadata }) => !metadata?.agents);
     const converted = await itemsOfEach(messages, this.foreign.of(foreign, source));
-    const unused = new Set(items.keys());
+    const unused = Map.groupBy(items.keys(), ({ seq }) => seq);
     const ownCopy = (item: AgentInputItem, seq: number): AgentInputItem => {
-      const entry = this.entries.get(keyOf(item))?.find(one => one.seq === seq && unused.has(one));
-      if (!entry) return item;
-      unused.delete(entry);
+      const entries = unused.get(seq) ?? [];
+      // Equal items have equal keys, and most are equal. A comparison does not serialize them.
+      const place = entries.findIndex(entry => isSame(item, items.get(entry)) || entry.key === keyOf(item));
+      if (place < 0) return item;
+      const [entry] = entries.splice(place, 1);
       return items.get(entry)!;
     };
     return messages.map(({ seq = 0 }, n) => {
@@ -391,7 +393,13 @@ function isUnsavedInput({ isInput, seq }: Entry): boolean {
 }
 
 function entriesOf({ items, record }: History): Entry[] {
-  return items.map(({ item, seq }) => ({ ...entryOf(item), seq, shortened: isShortened(record, seq) }));
+  return items.map(({ item, seq }) => Object.assign(entryOf(item), { seq, shortened: isShortened(record, seq) }));
+}
+
+/** Returns the keys of items. Those that are `identified` have theirs already. */
+function keysOf(items: readonly AgentInputItem[], identified: Map<Entry, AgentInputItem>): Set<string> {
+  const keys = new Map([...identified].map(([{ key }, item]) => [item, key]));
+  return new Set(items.map(item => keys.get(item) ?? keyOf(item)));
 }
 
 /** Reports whether the summary of the earlier window was purged, or covers a message that was edited since. */
