@@ -176,3 +176,40 @@ test("one client serves many users within its limit, and nobody gets another's m
   assert.equal((await stateOf(clientOf(0), threadOf(0, 0))).length, 4);
   assert.ok(readsHistory(requests), 'an early thread has left the cache');
 });
+
+test('each kind of change in place is stored, also after the message was found unchanged', async () => {
+  const changes = [
+    message => (message.content = 'changed'),
+    message => (message.name = 'bob'),
+    message => delete message.additional_kwargs.empty,
+    message => (message.additional_kwargs.added = null),
+    message => (message.additional_kwargs.empty = new Uint8Array([1])),
+    message => (message.additional_kwargs.empty = []),
+    message => (message.additional_kwargs.list.length = 0),
+    message => (message.additional_kwargs = { empty: {}, other: ['a'] }),
+    message => (message.tool_calls[0].args.sku = 'B'),
+    message => (message.usage_metadata = undefined),
+  ];
+  const fieldsOf = ({ content, name, additional_kwargs, tool_calls, usage_metadata }) =>
+    JSON.stringify([content, name, additional_kwargs, tool_calls, usage_metadata]);
+  for (const change of changes) {
+    const { client } = watched();
+    const thread = newThread();
+    const first = new AIMessage({
+      content: 'a1',
+      name: 'ann',
+      additional_kwargs: { empty: {}, list: ['a'] },
+      tool_calls: [{ id: 'c1', name: 'stock', args: { sku: 'A' }, type: 'tool_call' }],
+      usage_metadata: { input_tokens: 1, output_tokens: 1, total_tokens: 2 },
+    });
+    for (const messages of [first, 'q2']) await ask({ client }, thread, messages);
+    let changed;
+    const node = ({ messages: [message] }) => {
+      change(message);
+      changed = message;
+      return { messages: message };
+    };
+    await chatGraph(new FastpacaSaver({ client }), node).invoke({ messages: 'q3' }, { ...thread, durability: 'sync' });
+    for (const by of [client, admin]) assert.equal(fieldsOf((await stateOf(by, thread))[0]), fieldsOf(changed), String(change));
+  }
+});

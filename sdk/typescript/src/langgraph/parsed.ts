@@ -1,12 +1,19 @@
 /** Spares a thread's old messages `JSON.parse` when they are loaded, and `JSON.stringify` when they are saved. */
 import { copyOf } from '../window-cache.js';
-import { storedFields } from './messages.js';
 import type { Entry } from './records.js';
+
+interface Parsed {
+  key: string;
+  entry: Entry;
+}
+
+/** The entries that this release makes of their messages. An earlier one, or another program, may have stored another form. */
+const confirmedEntries = new WeakSet<Entry>();
 
 /** Keys with their parsed forms. Those never change, so the savers of a client share them. */
 export class ParsedKeys {
   private readonly byKey = new Map<string, Entry>();
-  private readonly byId = new Map<string | undefined, { key: string; entry: Entry }>();
+  private readonly byId = new Map<string | undefined, Parsed>();
 
   add(key: string, entry: Entry): void {
     this.byKey.set(key, entry);
@@ -18,39 +25,28 @@ export class ParsedKeys {
     return this.byKey.get(key);
   }
 
-  /** Returns an entry that the caller may change. Its strings are shared, which makes `keyOf` fast. */
+  /** Returns an entry that the caller may change. Its strings are shared, which makes `plainKey` fast. */
   entryOf(key: string): Entry {
     if (!this.byKey.has(key)) this.add(key, JSON.parse(key) as Entry);
     return copyOf(this.byKey.get(key)) as Entry;
   }
 
-  /** Returns the key of a message whose fields are plain JSON. It compares all of them, since a graph may change any in place. */
-  keyOf(message: Partial<Entry>): string {
-    const fields = storedFields(message);
-    const known = this.byId.get(message.id);
-    return known && hasSameJSON(fields, known.entry) ? known.key : JSON.stringify(fields);
+  /** Returns the key with this id and its parsed form, if `confirm` has got that key. */
+  confirmed(id: string | undefined): Parsed | undefined {
+    const known = this.byId.get(id);
+    return known && confirmedEntries.has(known.entry) ? known : undefined;
+  }
+
+  /** Notes that a key was just made of a message. Returns the known string if it is equal, since that compares faster. */
+  confirm(id: string | undefined, key: string): string {
+    const known = this.byId.get(id);
+    if (known?.key !== key) return key;
+    confirmedEntries.add(known.entry);
+    return known.key;
   }
 
   clear(): void {
     this.byKey.clear();
     this.byId.clear();
   }
-}
-
-/** Reports whether a value has the same JSON text as a parsed one. */
-function hasSameJSON(value: unknown, parsed: unknown): boolean {
-  if (typeof value !== 'object' || typeof parsed !== 'object' || value === null || parsed === null) return value === parsed;
-  if (Array.isArray(parsed)) {
-    return Array.isArray(value) && value.length === parsed.length && parsed.every((element, n) => hasSameJSON(value[n], element));
-  }
-  if (Array.isArray(value)) return false;
-  const names = Object.keys(parsed);
-  let count = 0;
-  for (const name of Object.keys(value)) {
-    const field: unknown = Reflect.get(value, name);
-    if (field === undefined) continue;
-    if (name !== names[count] || !hasSameJSON(field, Reflect.get(parsed, name))) return false;
-    count++;
-  }
-  return count === names.length;
 }

@@ -38,6 +38,6 @@ export class PurgedMessages {
   /** Returns the keys of the other messages. */
   async dropFrom(keys: readonly string[]): Promise<string[]> {
     const purged = await this.among(keys);
-    return keys.filter(key => !purged.has(key));
+    return purged.size === 0 ? [...keys] : keys.filter(key => !purged.has(key));
   }
 }

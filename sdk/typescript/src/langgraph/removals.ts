@@ -6,6 +6,7 @@ import { isMessageList } from './messages.js';
 
 /** Drops the removals of messages that their channel lacks, which LangGraph's reducer rejects. */
 export function withoutVoidRemovals(writes: CheckpointPendingWrite[], channels: Record<string, unknown>): CheckpointPendingWrite[] {
+  if (writes.length === 0) return writes;
   const ids = new Map<string, Set<unknown>>();
   for (const [name, value] of Object.entries(channels)) {
     if (isMessageList(value)) ids.set(name, new Set([REMOVE_ALL, ...value.map(({ id }) => id)]));
