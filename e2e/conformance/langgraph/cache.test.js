@@ -82,6 +82,21 @@ test('the writes of a task are stored although the checkpoint after them fails',
   assert.deepEqual(pendingWrites.map(([, channel, value]) => [channel, value.content]), [['messages', '1 messages']]);
 });
 
+test('a run whose checkpoint fails ends only after the writes of its task', async () => {
+  let state = 'running';
+  const rejectReply = async (url, init) => {
+    if (init.body?.includes('"role":"assistant"')) {
+      state = 'rejected';
+      return new Response('{}', { status: 400 });
+    }
+    const response = await fetch(url, init);
+    if (state === 'rejected' && init.method === 'POST') state = 'stored';
+    return response;
+  };
+  await assert.rejects(ask({ client: watched({ fetch: rejectReply }).client }, newThread(), 'q'), { status: 400 });
+  assert.equal(state, 'stored');
+});
+
 test("one request's objects do not change another's, and a change in place is stored", async () => {
   const { client } = watched();
   const thread = newThread();

@@ -11,6 +11,8 @@ const MAX_MICROTASKS = 256;
 export class QueuedPut {
   /** Each adds the records of a task's writes to the current write. */
   readonly writes: (() => Promise<void>)[] = [];
+  /** Each stores a task's writes with a request of their own, if the call fails. */
+  readonly fallbacks: Promise<void>[] = [];
   /** Says whether the call has succeeded, once it has ended. */
   succeeded: Promise<boolean> = Promise.resolve(false);
 
