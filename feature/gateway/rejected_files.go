@@ -44,8 +44,6 @@ type fileRetries struct {
 	blamedBy string
 	// acquitted says that this error came again without them.
 	acquitted bool
-	// dropsUnanswered says that named has the result of unansweredFiles.
-	dropsUnanswered bool
 	// newestOlder is the hash of the last file that dropsAll has replaced.
 	newestOlder uint64
 	// sentAgain says that the newest question has a file that the model is remembered to reject.
@@ -68,7 +66,7 @@ func (t *pendingTurn) withoutRejectedFiles(fields jsonscan.Fields, list string) 
 		known = *t.model.files
 	}
 	messages := jsonscan.List(fields.Get(list))
-	older, newest := splitFiles(messages, t.input)
+	older, newest := t.splitFiles(messages)
 	var rejected []file
 	remembered := map[uint64]bool{}
 	isBeforeMark := false
@@ -83,14 +81,6 @@ func (t *pendingTurn) withoutRejectedFiles(fields jsonscan.Fields, list string) 
 		}
 		if remembered[hash] || t.files.dropsAll || slices.Contains(t.files.named, hash) {
 			rejected = append(rejected, f)
-		}
-	}
-	if t.files.dropsUnanswered {
-		unanswered := unansweredFiles(t.input)
-		for _, f := range newest {
-			if slices.Contains(unanswered, f.hash()) {
-				rejected = append(rejected, f)
-			}
 		}
 	}
 	t.files.sentAgain = slices.ContainsFunc(newest, func(f file) bool { return remembered[f.hash()] })
@@ -118,15 +108,19 @@ func (x *exchange) dropBlamedFiles() bool {
 	if t.files.blamedBy != "" && t.files.blamedBy == reason && t.blindRetries == 0 {
 		t.files.dropsAll, t.files.blamedBy, t.files.acquitted = false, "", true
 	}
-	if t.files.acquitted {
-		return x.dropUnansweredFiles()
-	}
-	if t.files.dropsAll {
+	if t.files.acquitted || t.files.dropsAll {
 		return false
 	}
-	older, _ := splitFiles(x.sentMessages(), t.input)
+	older, _ := t.splitFiles(x.sentMessages())
 	paths := pathsIn(blame.text)
-	named := slices.DeleteFunc(older, func(f file) bool { return !f.isAtAny(paths) && !f.isNamedIn(blame) })
+	named := slices.DeleteFunc(slices.Clone(older), func(f file) bool { return !f.isAtAny(paths) && !f.isNamedIn(blame) })
+	speaksOfFiles := len(named) > 0 || fileWord.MatchString(blame.text)
+	if !speaksOfFiles {
+		return false
+	}
+	if len(named) == 0 { // the files that have never had a reply are the first suspects
+		named = slices.DeleteFunc(older, func(f file) bool { return !t.question.isEarlier(f) })
+	}
 	if len(named) > 0 && len(t.files.named)+len(named) <= maxRejectedFiles && t.files.namedRetries < maxNamedRetries {
 		t.files.namedRetries++
 		for _, f := range named {
@@ -134,32 +128,24 @@ func (x *exchange) dropBlamedFiles() bool {
 		}
 		return true
 	}
-	speaksOfFiles := len(named) > 0 || fileWord.MatchString(blame.text)
-	if !speaksOfFiles {
-		return false
-	}
 	if !x.dropFiles() {
-		return x.dropUnansweredFiles()
+		return false
 	}
 	t.files.blamedBy = reason
 	return true
 }
 
-// dropUnansweredFiles follows an error about a file that is no older one. A chat UI resends the question
-// that has failed with it, before the next one. It reports whether the request changes.
-func (x *exchange) dropUnansweredFiles() bool {
-	// The messages may also be one question. After other statuses, its error costs no history, and is passed on.
-	if !slices.Contains(blamesRequest, failureStatus(x.status, x.failure)) {
-		return false
+// dropFailedFiles follows an overflow, which a long PDF may have caused for its own question already. It reports
+// whether the request changes. Otherwise the cut would take all history before it takes that file.
+func (x *exchange) dropFailedFiles() bool {
+	t := x.turn
+	before := len(t.files.named)
+	for _, f := range t.question.files {
+		if t.question.isEarlier(f) && !slices.Contains(t.files.named, f.hash()) {
+			t.files.named = append(t.files.named, f.hash())
+		}
 	}
-	files := &x.turn.files
-	unanswered := unansweredFiles(x.turn.input)
-	if files.dropsUnanswered || len(unanswered) == 0 {
-		return false
-	}
-	files.dropsUnanswered = true
-	files.named = append(files.named, unanswered...)
-	return true
+	return len(t.files.named) > before && t.restart(x.request.Context()) == nil
 }
 
 // partPath matches the place of a part, as in Claude's "messages.2.content.0.image" and OpenAI's "input[2].content[0]".

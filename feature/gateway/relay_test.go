@@ -69,7 +69,9 @@ func TestGatewayStoresTheTextBesideAFileThatIsTooLarge(t *testing.T) {
 		g.each("scan", func(g *rig, path, id string) {
 			text := doc{"type": map[bool]string{true: "input_text", false: "text"}[path == responses], "text": "My scan: "}
 			question := doc{"role": "user", "content": []doc{text, imagePart(path, "data:image/png;base64,"+strings.Repeat("A", 17<<20))}}
-			g.OK("POST", path, doc{"model": "m", listField(path): []doc{question}}, "X-Fastpaca-Context", id)
+			body := doc{"model": "m", listField(path): []doc{question}}
+			require.Equal(g.T, http.StatusRequestEntityTooLarge, g.Do("POST", path, body, "X-Fastpaca-Context", id).Status)
+			g.OK("POST", path, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", "record")
 			require.Equal(g.T, "My scan: [a file that is no longer available]", g.logged(id, "")[0])
 		})
 	})

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
@@ -53,10 +56,20 @@ func (t *thread) add(items [][]byte, prints *turn.Prints) {
 	}
 }
 
+// statelessCaller returns all that tells apart the callers who name no context.
+func (r *request) statelessCaller() [4]string {
+	headers := r.Header.Get(feature.SettingsHeader) + r.Header.Get(feature.OwnerHeader)
+	return [4]string{r.caller.Prefix, headers, r.fields.Text("user"), r.fields.Text("safety_identifier")}
+}
+
+// statelessID returns an id that stands for such a caller on every node. No context has it.
+func (r *request) statelessID() string {
+	return fmt.Sprintf("%sconv_%x", r.caller.Prefix, xxh3.HashString(fmt.Sprintf("%q", r.statelessCaller())))
+}
+
 // beginStateless begins the turn of a request that names no context.
 func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, error) {
-	headers := r.Header.Get(feature.SettingsHeader) + r.Header.Get(feature.OwnerHeader)
-	owner := turn.Key([4]string{r.caller.Prefix, headers, r.fields.Text("user"), r.fields.Text("safety_identifier")})
+	owner := turn.Key(r.statelessCaller())
 	history := thread{owner: owner, chain: owner}
 	history.add(want.Input, &g.prints)
 	t, err := g.continueThread(r, want, history)

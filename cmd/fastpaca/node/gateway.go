@@ -46,5 +46,6 @@ func gatewayRoutes(cfg *settings, counter *tokenize.Counter, say ops.LogFunc) []
 	return gateway.Routes(gateway.Config{
 		Settings: cfg.gateway, Metrics: cfg.gatewayMetrics, Log: say, Count: counter.Count, Memory: cfg.memory,
 		OpenAI: cfg.upstreams.openAI, Anthropic: cfg.upstreams.anthropic, Forks: cfg.forks, Warn: gatewayWarning(say),
+		MaxMessageBytes: cfg.maxMessageBytes(),
 	})
 }

@@ -38,6 +38,13 @@ func (s *settings) maxCommandBytes() int {
 	return httpd.LargestBodyBytes + commandSlack
 }
 
+// maxMessageBytes returns the size of the largest message that the gateway can store. Its writes have no limit
+// but that of a command, which shard.Options lowers to fit the writes in flight and a segment.
+func (s *settings) maxMessageBytes() int {
+	const envelope = 32 << 10 // the id, the settings of a new context, and the digests of the parts
+	return int(min(int64(s.maxCommandBytes()), s.inflightBytes, s.segmentBytes/2)) - envelope
+}
+
 // modelBodyBytes returns httpd.Config.ModelBodyBytes. A turn holds several copies of its request, so the
 // limit follows that of other bodies only if the operator has chosen it.
 func (s *settings) modelBodyBytes() int {

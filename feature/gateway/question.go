@@ -1,0 +1,204 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/store/turn"
+)
+
+// A new file reaches the model and the store, or its turn fails. The client may then resend it before the
+// next question, where it is an older file like any other. The leader knows which case it is; see
+// turn.Question. Only a turn that is about to fail asks it.
+
+// question is the input after the newest reply: one or more messages of the user, or tool results.
+type question struct {
+	turn.Question
+	files []file
+	// last is the index of its last message from the user. hasResult says that one is from a tool.
+	last      int
+	hasResult bool
+	// earlier counts the files at its start that belong to a step before the newest question.
+	earlier int
+}
+
+// unanswered returns the messages after the newest reply, without a prefill that follows them.
+func unanswered(messages [][]byte) [][]byte {
+	var m message.Message
+	isReply := func(i int) bool {
+		return m.Read(messages[i]) == nil && (m.Role == message.RoleAssistant || m.Has(message.KindCall))
+	}
+	end := len(messages)
+	for end > 0 && isReply(end-1) {
+		end--
+	}
+	start := end
+	for start > 0 && !isReply(start-1) {
+		start--
+	}
+	return messages[start:end]
+}
+
+// readQuestion describes the result of unanswered.
+func readQuestion(messages [][]byte) *question {
+	q := &question{files: listFiles(messages)}
+	first := -1 // the first message from the user
+	var m message.Message
+	for i, text := range messages {
+		if m.Read(text) != nil || m.Role == message.RoleSystem {
+			continue
+		}
+		q.Messages++
+		q.Parts += len(m.Parts)
+		for _, part := range m.Parts {
+			if part.Kind == message.KindText {
+				q.Texts++
+			}
+		}
+		q.hasResult = q.hasResult || m.Has(message.KindResult)
+		if m.Begins && !carriesResultFiles(messages, i) {
+			q.last = i
+			if first < 0 {
+				first = i
+			}
+		}
+	}
+	for _, f := range q.files {
+		q.Files = append(q.Files, f.hash())
+		if f.path[0] < first { // the user has gone on after a tool's result
+			q.earlier++
+		}
+	}
+	return q
+}
+
+// isEarlier reports whether a file only precedes the newest question. q may be nil.
+func (q *question) isEarlier(f file) bool {
+	if q == nil || q.earlier == 0 {
+		return false
+	}
+	hash := f.hash()
+	return slices.Contains(q.Files[:q.earlier], hash) && !slices.Contains(q.Files[q.earlier:], hash)
+}
+
+// reviewQuestion sets t.question, unless it is set.
+func (t *pendingTurn) reviewQuestion(r *request) {
+	if t.question != nil {
+		return
+	}
+	t.question = readQuestion(unanswered(t.want.Input))
+	t.question.earlier = max(t.question.earlier, t.postQuestion(r))
+}
+
+// noteFailedQuestion follows reviewQuestion if the client gets an error. t may be nil.
+func (t *pendingTurn) noteFailedQuestion(r *request) {
+	if t == nil || t.question == nil {
+		return
+	}
+	t.question.Failed = true
+	t.postQuestion(r)
+}
+
+// postQuestion returns turn.Window.FailedFiles. Without a leader that is 0, so no file is lost.
+func (t *pendingTurn) postQuestion(r *request) int {
+	if len(t.question.Files) == 0 {
+		return 0
+	}
+	// The id must be the same for the client's next request, which may get another new or linked context.
+	id := t.id
+	switch {
+	case t.thread != nil:
+		id = r.statelessID()
+	case t.parent != nil:
+		id = t.parent.ID
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), turn.Lease)
+	defer cancel()
+	want := turn.Request{ReadOnly: true, Question: &t.question.Question}
+	w, err := retry(ctx, func() (turn.Window, error) {
+		w, _, err := t.store.Chat(id).BeginTurn(ctx, t.key, &want, "")
+		return w, err
+	})
+	if err != nil {
+		return 0
+	}
+	return min(w.FailedFiles, len(t.question.Files))
+}
+
+// checkNewFiles returns an error if a message of the newest question is too large to be stored with its new
+// files. It precedes the call to the provider, which would be paid for.
+func (t *pendingTurn) checkNewFiles(r *request) error {
+	limit := t.maxMessageBytes
+	isTooLarge := func(m []byte) bool { return len(m) > limit }
+	if limit == 0 || !t.mustBeStored() || !slices.ContainsFunc(t.input, isTooLarge) {
+		return nil
+	}
+	messages := unanswered(t.input)
+	input := readQuestion(messages)
+	// An agent cannot take a result back. It may also send a tool's file as the user's next message.
+	if input.hasResult {
+		return nil
+	}
+	t.reviewQuestion(r)
+	sizes := make([]int, len(messages)) // without the earlier files
+	for i, m := range messages {
+		sizes[i] = len(m)
+	}
+	var newFiles []file
+	for _, f := range input.files {
+		if t.question.isEarlier(f) {
+			sizes[f.path[0]] -= f.size()
+		} else {
+			newFiles = append(newFiles, f)
+		}
+	}
+	for _, f := range newFiles {
+		if size := sizes[f.path[0]]; size > limit {
+			t.noteFailedQuestion(r)
+			return feature.Reject(http.StatusRequestEntityTooLarge, client.ErrTooLarge, fmt.Sprintf(
+				"a message has %d bytes with its files, and this node stores at most %d, so the model was not called; "+
+					"send a smaller file or its URL, or raise FASTPACA_MAX_BODY_BYTES", size, limit))
+		}
+	}
+	return nil
+}
+
+var errQuestionCut = feature.Reject(http.StatusBadRequest, client.Code(turn.ErrTooLong),
+	"the files of the newest question exceed the token budget or the model's limit, so the model was not called; "+
+		"send fewer or smaller files, raise the budget, or send the question as one message")
+
+// cutsQuestion reports whether the window lacks a new file. A cut keeps only the last message of a question
+// for certain.
+func (x *exchange) cutsQuestion() bool {
+	t := x.turn
+	if t.Truncated == 0 || len(t.input) == 1 {
+		return false
+	}
+	messages := t.input
+	if len(messages) == 0 { // a regeneration
+		messages = t.Unpurged(t.want.Input, 0)
+	}
+	input := readQuestion(unanswered(messages))
+	mayBeCut := func(f file) bool { return f.path[0] < input.last }
+	if !slices.ContainsFunc(input.files, mayBeCut) {
+		return false
+	}
+	sent := x.sentMessages()
+	// Rendering may change a file's part, or separate two messages. So both the count and the hash must show it.
+	kept := len(listFiles(unanswered(sent)))
+	if kept >= len(input.files) {
+		return false
+	}
+	t.reviewQuestion(x.request)
+	newFiles := slices.DeleteFunc(input.files, t.question.isEarlier)
+	isSent := map[uint64]bool{}
+	for _, f := range listFiles(sent) {
+		isSent[f.hash()] = true
+	}
+	return kept < len(newFiles) && slices.ContainsFunc(newFiles, func(f file) bool { return mayBeCut(f) && !isSent[f.hash()] })
+}
