@@ -27,6 +27,7 @@ const (
 	showedAgain                               // the user has brought a hidden message back
 	overlapped                                // a request has waited for a turn that it does not have
 	leftOpen                                  // a request has waited for a turn whose reply it has a part of
+	switchedTabs                              // the user has returned to a tab with another branch
 )
 
 func (o *oracle) met(s situation) bool { return o.situations&s != 0 }
@@ -92,6 +93,7 @@ func (c *chat) noteReplacement(replaced []exchange) {
 
 // noteSummarized records the situations of a summary that the client puts between two resent exchanges.
 func (c *chat) noteSummarized(replaced []exchange) {
+	c.summarizedByClient = slices.Clone(replaced) // the back end may delete a reply of them later
 	if len(c.dialogue(replaced)) == 1 {
 		c.situations |= summarizedOne
 	}
@@ -195,8 +197,10 @@ var causes = []cause{
 	},
 	{
 		name: "unstored-change", checks: []check{readRejected, readTwice, recallReplaced},
-		why:     "Limit: auto stores no change to an old message, so the old text returns once a request merely omits it.",
-		applies: func(c *chat) bool { return c.mode == auto && c.revised && c.has(sendsLastTurns|compacts|hidesSteps) },
+		why: "Limit: auto stores no change to an old message, so the old text returns once a request merely omits it.",
+		applies: func(c *chat) bool {
+			return c.mode == auto && c.revised && (c.has(sendsLastTurns|compacts|hidesSteps) || c.omitsSteps())
+		},
 	},
 	{
 		name: "note-after-side", checks: []check{detailLost, forgotten},
@@ -225,8 +229,10 @@ var causes = []cause{
 	},
 	{
 		name: "summary-of-one", checks: []check{lost},
-		why:     "Ambiguous: with full, a summary in the place of a single question may also be a correction of that question.",
-		applies: func(c *chat) bool { return c.mode == full && c.met(summarizedOne) },
+		why: "Ambiguous: with full, a summary in the place of a single question may also be a correction of that question.",
+		applies: func(c *chat) bool {
+			return c.mode == full && (c.met(summarizedOne) || len(c.dialogue(c.summarizedByClient)) == 1)
+		},
 	},
 	{
 		name: "head-and-tail", checks: []check{lost},
@@ -234,7 +240,14 @@ var causes = []cause{
 		applies: func(c *chat) bool { return c.has(pinsFirst) && c.met(endedCutShort) },
 	},
 	{
-		name: "no-shared-reply", checks: []check{storedTwice},
+		name: "head-and-linked-tail", checks: []check{lost},
+		why: "Ambiguous: in record, the first exchange and a tail whose reply is in a linked context may also be an edit of the second question.",
+		applies: func(c *chat) bool {
+			return c.mode == record && c.has(pinsFirst) && c.met(replacedOlderTurn) && c.hasLinkedTurn()
+		},
+	},
+	{
+		name: "no-shared-reply", checks: []check{storedTwice, readTwice},
 		why:     "Ambiguous: a history of which every reply differs from the stored one may also be new messages.",
 		applies: func(c *chat) bool { return c.met(sharedNoReply) },
 	},
@@ -346,15 +359,45 @@ var causes = []cause{
 		applies: func(c *chat) bool { return c.mode == auto && c.met(overlapped) && len(c.notes)+len(c.replaced) > 0 },
 	},
 	{
-		name: "all-changed", checks: []check{forgotten, readDeleted, storedDeleted},
+		name: "all-changed", checks: []check{forgotten, readDeleted, storedDeleted, recallUnused},
 		why:     "Fault: a request may not be placed if the back end has changed all its replies, and a question too.",
 		applies: func(c *chat) bool { return len(c.replaced) > 1 && c.met(sharedNoReply) },
 	},
 	{
-		name: "after-purge", checks: []check{lost, differs, readRejected, storedRejected, readDeleted},
+		name: "after-purge", checks: []check{lost, differs, readRejected, storedRejected, storedSteps, readDeleted},
 		why:     "Fault: a request may be misplaced if a purge has erased the messages that would place it.",
 		applies: (*chat).hasPurge,
 	},
+	{
+		name: "same-opening", checks: []check{forgotten, recallUnused},
+		why: "Ambiguous: if all stored questions are equal, they may also be regenerations of the first reply, so a tool loop reads the request.",
+		applies: func(c *chat) bool {
+			isOther := func(e exchange) bool { return e.question != yes && !c.purged[e.question] }
+			return c.has(sendsOnlyNew) && len(c.tab) > 1 && !slices.ContainsFunc(c.tab, isOther)
+		},
+	},
+	{
+		name: "branch-after-gap", checks: []check{unread, lost},
+		why:     "Ambiguous: with full, a hidden branch that begins after a dropped reply may also be an exchange that the back end has deleted.",
+		applies: func(c *chat) bool { return c.mode == full && c.met(switchedTabs) && c.omitsSteps() },
+	},
+	{
+		name: "tail-as-branch", checks: []check{lost},
+		why: "Ambiguous: with full, a tail without a known reply may also be another first question. A joined reply is unknown if a draft follows it.",
+		applies: func(c *chat) bool {
+			return c.mode == full && c.has(sendsLastTurns) && c.has(joinsSteps) && c.met(instructedDraft)
+		},
+	},
+	{
+		name: "summary-was-due", checks: []check{summaryWasted},
+		why:     "Limit: a summary that is due already may be bought during the first turn that reads a changed history.",
+		applies: func(c *chat) bool { return !c.ignoredBefore && !c.expectsWindow() },
+	},
+}
+
+// omitsSteps reports whether the client lacks a whole answer with tool steps.
+func (c *chat) omitsSteps() bool {
+	return slices.ContainsFunc(c.tab, func(e exchange) bool { return e.omitted && len(e.steps) > 0 })
 }
 
 func (c *chat) hasLinkedTurn() bool {

@@ -119,6 +119,7 @@ func (c *chat) checkRead(running exchange, out outcome) {
 	c.checkNothingMissing(out)
 	c.checkSource(out)
 
+	c.ignoredBefore = c.ignored
 	c.ignored = c.newestSummary != "" && !slices.Contains(out.read, c.newestSummary)
 	if !c.expectsWindow() {
 		return

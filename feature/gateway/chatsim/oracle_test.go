@@ -29,7 +29,10 @@ type oracle struct {
 	newestSummary mark            // empty if a change may have withdrawn it
 	summarized    map[mark]bool   // the messages that were paid for since the last change
 	ignored       bool            // the newest turn did not read newestSummary
+	ignoredBefore bool            // nor did the turn before it
 	changes       int
+
+	summarizedByClient []exchange // see noteSummarized
 
 	setAside []mark // of the side requests that linked contexts have stored
 
