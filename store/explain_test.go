@@ -2,6 +2,8 @@ package store_test
 
 import (
 	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,4 +54,54 @@ func TestExplain(t *testing.T) {
 
 	require.NotContains(t, g.OK(200, "GET", chat+"/context?explain=false", ""), "left_out")
 	g.Refused(400, "invalid_query", "GET", chat+"/context?explain=yes", "")
+}
+
+// TestExplainManyRemovals: a long LangGraph thread has thousands. Adapters learn from the reason
+// "edited" that a message of a running agent is gone, so only old removals among other missing messages lack it.
+func TestExplainManyRemovals(t *testing.T) {
+	const last = 6000
+	c := httpdtest.NewChat(t)
+	c.Do("PUT", c.Base, `{"token_budget":100}`).Want(t, 200)
+	batch := strings.Repeat(`,{"role":"user","content":"x","token_count":1}`, 500)[1:]
+	for range last / 500 {
+		c.Do("POST", c.Base+"/messages", `{"messages":[`+batch+`]}`).Want(t, 201)
+	}
+	var away []string
+	for seq := 2; seq < last; seq += 2 {
+		away = append(away, fmt.Sprintf("[%d,%d]", seq, seq))
+	}
+	c.Do("POST", c.Base+"/rewrite", `{"edits":{"away":[`+strings.Join(away, ",")+`]}}`).Want(t, 200)
+	c.Do("POST", c.Base+"/messages/purge?seq=101", "").Want(t, 202)
+	c.Do("DELETE", c.Base+"/messages?seq=1", "").Want(t, 200) // it was pinned
+
+	var w struct {
+		Messages []struct{ Seq int }
+		LeftOut  []struct {
+			From   int `json:"from_seq"`
+			To     int `json:"to_seq"`
+			Reason string
+		} `json:"left_out"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(c.Do("GET", c.Base+"/context?explain=true", "").Want(t, 200)), &w))
+	require.Less(t, len(w.LeftOut), 2100, "1,000 removals, and what lies between them")
+
+	reasons := map[int]string{}
+	for _, m := range w.Messages {
+		reasons[m.Seq] = "sent"
+	}
+	for _, r := range w.LeftOut {
+		for seq := r.From; seq <= r.To; seq++ {
+			require.NotContains(t, reasons, seq)
+			reasons[seq] = r.Reason
+		}
+	}
+	require.Len(t, reasons, last, "each message has one reason")
+	for seq := last - 2000; seq < last; seq += 2 {
+		require.Equal(t, "edited", reasons[seq], seq)
+		require.NotEqual(t, "edited", reasons[seq+1], seq+1)
+	}
+	require.Equal(t, "edited", reasons[1], "at the end of a range")
+	require.Equal(t, "edited", reasons[101], "purged")
+	require.Equal(t, "policy", reasons[200], "an old removal among messages that are cut")
+	require.Equal(t, "policy", reasons[201])
 }

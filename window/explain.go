@@ -33,7 +33,8 @@ func (d *derived) explain() {
 	if d.from.compacted > 1 {
 		summarized = ring.Union(summarized, []ring.Range{{From: 1, To: d.from.compacted - 1}})
 	}
-	d.absent = selector.Explain(&v.Tail, d.leftByPolicy(s), options, d.s.Segments(), summarized, !d.onlyForRecord, s)
+	past := selector.Past{Summarized: summarized, Purged: v.Ext.Erased}
+	d.absent = selector.Explain(&v.Tail, d.leftByPolicy(s), options, d.s.Segments(), past, !d.onlyForRecord, s)
 	d.explained = true
 	s.Use(selector.Options{})
 	s.Reset()

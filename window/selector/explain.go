@@ -27,11 +27,20 @@ type Absent struct {
 	Why Absence
 }
 
+// maxListedEdits bounds the ranges of older edits in an explanation. LangGraph's saver leaves one or
+// two for each exchange.
+const maxListedEdits = 1000
+
+// Past is what has happened to the messages of a log. The ranges ascend.
+type Past struct {
+	Summarized []ring.Range // compactions have replaced them
+	Purged     []ring.Range
+}
+
 // Explain returns the messages of the log that are not among those served, a part of the window w.
-// Compactions have replaced the messages summarized, which ascend. It costs as much as the whole
-// window and, with listEdited, all edits. Without that, a range may span messages that are not in the
-// live view. s is working memory.
-func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summarized []ring.Range, listEdited bool, s *Selection) (out []Absent) {
+// It costs as much as the whole window and, with listEdited, one pass over the edits. Without that, any
+// range may span messages that are not in the live view; with it, only an old one. s is working memory.
+func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, past Past, listEdited bool, s *Selection) (out []Absent) {
 	last := t.Newest()
 	if last == 0 {
 		return nil
@@ -67,9 +76,9 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 	}
 	take(Incomplete, ring.Union(incomplete, nil))
 	if listEdited {
-		take(Edited, w.Edits.Gone())
+		take(Edited, editsToList(w.Edits, rest, past.Purged))
 	}
-	take(Summarized, summarized)
+	take(Summarized, past.Summarized)
 	if o.Unlimited {
 		take(OverBudget, rest)
 	}
@@ -86,6 +95,27 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 		out[n] = a
 	}
 	return out[:min(n+1, len(out))]
+}
+
+// editsToList returns the messages that get the reason Edited. missing has those without a reason so far.
+func editsToList(edits *ring.Edits, missing, purged []ring.Range) []ring.Range {
+	gone := edits.Gone()
+	if len(gone) <= maxListedEdits {
+		return gone
+	}
+	// Adapters look for the messages of an earlier window here, which may be old: a pinned one, for example.
+	// Such a message lies at the end of a missing range, so only those within a range go unlisted.
+	var within []ring.Range
+	for _, r := range missing {
+		if inner, hasLive := edits.Trim(r); hasLive {
+			within = append(within, inner)
+		}
+	}
+	newest := ring.Range{From: gone[len(gone)-maxListedEdits].From, To: gone[len(gone)-1].To}
+	within = ring.Without(within, []ring.Range{newest})
+	// A purge must also reach a run whose summary covers the message.
+	within = ring.Without(within, purged)
+	return ring.Without(gone, within)
 }
 
 // AppendDropped appends the calls, results and reasoning that served messages have lost.
