@@ -87,8 +87,8 @@ func TestFloodIsLimited(t *testing.T) {
 	}{
 		"appends":      {2, false, Append, 256},
 		"other writes": {2, false, Write, 256},
-		"a large node": {8, false, Append, 512},
-		"forwarded":    {2, true, Append, 512},
+		"a large node": {8, false, Append, 500}, // half a second, of at most 512
+		"forwarded":    {2, true, Append, 500},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -105,6 +105,42 @@ func TestFloodIsLimited(t *testing.T) {
 	}
 }
 
+// A node with a tenth of a core takes seconds for 256 writes, and meanwhile loses its leaderships.
+func TestBacklogIsBoundedByTime(t *testing.T) {
+	for _, forwarded := range []bool{false, true} {
+		q := newQueue(2, forwarded)
+		q.pace = 1
+		onset := q.run(6*time.Second, q.flood(Append, 2))
+		assert.Less(t, onset, 170, "1.7 s")
+		assert.InDelta(t, 50, q.run(10*time.Second, q.flood(Append, 2)), 2, "half a second")
+
+		q.pace = 4
+		q.run(4*time.Second, q.flood(Append, 2))
+		assert.InDelta(t, 200, q.run(time.Second, q.flood(Append, 2)), 8, "the places follow a faster pace")
+
+		q.pace = 2
+		q.run(4*time.Second, q.flood(Append, 2))
+		assert.InDelta(t, 100, q.run(time.Second, q.flood(Append, 2)), 4, "and a slower one")
+	}
+}
+
+func TestSteepFloodIsFoundInOneWindow(t *testing.T) {
+	q := newQueue(2, false)
+	q.run(paceWindow+5*step, q.flood(Append, 10))
+	assert.Positive(t, q.rejected[Append])
+}
+
+func TestEndOfALongBurstHasAllPlaces(t *testing.T) {
+	q := newQueue(2, false)
+	q.pace = 2
+	for q.rejected[Append] == 0 {
+		q.run(step, q.flood(Append, 4))
+	}
+	q.waiting = q.waiting[:200]
+	q.offer(Append, 100)
+	assert.Len(t, q.waiting, 256)
+}
+
 func TestHealthyWritersAreNotLimited(t *testing.T) {
 	cases := map[string]func(q *queue){
 		"a burst": func(q *queue) {
@@ -115,6 +151,16 @@ func TestHealthyWritersAreNotLimited(t *testing.T) {
 		"few workers on a node that hardly moves": func(q *queue) {
 			q.pace = 1
 			q.run(10*time.Second, q.workers(256))
+		},
+		"few workers that start within a window": func(q *queue) {
+			q.pace = 1
+			q.run(paceWindow, func() { q.offer(Append, 5) })
+			q.run(10*time.Second, q.workers(250))
+		},
+		"workers that start one by one, while the node keeps up": func(q *queue) {
+			for workers := 50; workers <= 900; workers += 50 {
+				q.run(paceWindow, q.workers(workers))
+			}
 		},
 		"a slow disk": func(q *queue) {
 			q.behind = false
