@@ -23,7 +23,22 @@ type EditLog struct {
 	// newest one that is not among them.
 	Traces    []EditTrace
 	Forgotten uint64
+
+	// appendedFor is Version minus Altered. Only caches depend on it, so snapshots leave it out.
+	appendedFor uint64
 }
+
+// Altered returns a version after which all edits have only appended messages, as an upsert of new
+// ones does. Caches treat such an edit like an append. It differs between replicas.
+func (l *EditLog) Altered() uint64 {
+	if l == nil {
+		return 0
+	}
+	return l.Version - l.appendedFor
+}
+
+// onlyAppended reports whether that is certain of the newest edit.
+func (l *EditLog) onlyAppended() bool { return l != nil && l.appendedFor > 0 }
 
 // EditTrace says what an edit has changed.
 type EditTrace struct {
@@ -46,6 +61,7 @@ func (l *EditLog) with(t EditTrace, restored bool) *EditLog {
 		*next = *l
 	}
 	next.Version = t.Version
+	next.appendedFor = 0
 	if restored {
 		next.Restored = t.Version
 	}
@@ -154,6 +170,10 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 		ext.summaryBytes = summaryBytes(w.Head)
 	}
 	ext.Edited = old.Edited.with(trace, restored)
+	onlyAppends := len(trace.Gone) == 0 && !unreached && !restored && m.cmd.summary.empty()
+	if onlyAppends {
+		ext.Edited.appendedFor = h.Version - old.Edited.Altered()
+	}
 	if c := old.Claim; c != nil && (trace.touches(old.Edits, c.Through) || !m.cmd.summary.empty()) {
 		ext.Claim = nil // its worker has read messages that are no more
 	}

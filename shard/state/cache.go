@@ -77,8 +77,12 @@ func (m *Machine) shrink(ctx *Context) {
 func (m *Machine) forgetRemoved(ctx *Context) {
 	switch m.cmd.kind {
 	case kindAppend, kindAckArchived, kindReportUsage, kindPatchMetadata, kindClaim, kindPut, kindStopDraft, kindHoldTTL:
-	case kindEdit, kindSummarize:
-		m.shrink(ctx) // the log keeps its messages
+	case kindEdit:
+		if !ctx.log.Ext().Edited.onlyAppended() {
+			m.shrink(ctx) // the log keeps its messages
+		}
+	case kindSummarize:
+		m.shrink(ctx)
 	default:
 		m.evictBodies(ctx, 0)
 		m.removals.Add(1)
