@@ -120,6 +120,50 @@ func TestWhichFilesAreNewAfterAFailedQuestion(t *testing.T) {
 	})
 }
 
+func TestOverflowOfTheHistoryCostsNoRecentFile(t *testing.T) {
+	const photo = "https://files.invalid/good.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		// The status is that of an earlier failure which the file has not caused. Without one, a tool brings the file.
+		for _, status := range []int{0, http.StatusNotFound, http.StatusInternalServerError} {
+			g.each(fmt.Sprint("overflow", status), func(g *rig, path, id string) {
+				c := &chatClient{rig: g, path: path, id: id, mode: "auto", model: "m"}
+				c.send(new(int), user("First question."))
+				c.send(new(int), user("A long question. "+strings.Repeat("word ", 4000)))
+				c.send(new(int), user("A short question."))
+				input := photoStep(path, []doc{imagePart(path, photo)})
+				if status != 0 {
+					input = []doc{withParts(textPart(path, "Look."), imagePart(path, photo))}
+					res, _ := c.send(g.rejectFile(path, photo, rejection{status: status, text: "Sorry."}), input...)
+					require.Equal(t, status, res.Status)
+				}
+				overflows := g.rejectFile(path, "A long question.", rejection{status: 400, text: "prompt is too long"})
+				res, failed := c.send(overflows, append(input, user("Go on."))...)
+				require.Equal(t, http.StatusOK, res.Status, res.Text)
+				require.Positive(t, failed)
+				require.Empty(t, res.Header.Get(filesLeftOut))
+				require.Contains(t, c.body(), photo)
+			})
+		}
+	})
+}
+
+func TestFileThatOverflowsAfterAnOutageEndsNoChat(t *testing.T) {
+	const long = "https://files.invalid/long.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		c := &chatClient{rig: g, path: chat, id: "c", mode: "auto", model: "m"}
+		parts := []doc{imagePart(chat, long), textPart(chat, "Read this.")}
+		res, _ := c.send(g.rejectFile(chat, long, rejection{status: 500, text: "Sorry."}), withParts(parts...))
+		require.Equal(t, http.StatusInternalServerError, res.Status)
+
+		overflows := g.rejectFile(chat, long, rejection{status: 400, text: "prompt is too long"})
+		for _, status := range []int{http.StatusBadRequest, http.StatusOK} {
+			parts = append(parts, textPart(chat, "Hello?"))
+			res, _ = c.send(overflows, withParts(parts...))
+			require.Equal(t, status, res.Status, res.Text)
+		}
+	})
+}
+
 func TestEachNodeKnowsOfAFailedQuestion(t *testing.T) {
 	const bad = "https://files.invalid/bad.png"
 	withNodes(t, 3, nil, func(t *testing.T, g *rig) {

@@ -25,6 +25,8 @@ type question struct {
 	hasResult bool
 	// earlier counts the files at its start that belong to a step before the newest question.
 	earlier int
+	// tooLarge counts those at its start whose own question has failed for its size.
+	tooLarge int
 }
 
 // unanswered returns the messages after the newest reply, without a prefill that follows them.
@@ -92,22 +94,27 @@ func (t *pendingTurn) reviewQuestion(r *request) {
 		return
 	}
 	t.question = readQuestion(unanswered(t.want.Input))
-	t.question.earlier = max(t.question.earlier, t.postQuestion(r))
+	known := t.postQuestion(r)
+	count := len(t.question.files)
+	t.question.earlier = max(t.question.earlier, min(known.FailedFiles, count))
+	t.question.tooLarge = min(known.TooLargeFiles, count)
 }
 
-// noteFailedQuestion follows reviewQuestion if the client gets an error. t may be nil.
-func (t *pendingTurn) noteFailedQuestion(r *request) {
+// noteFailedQuestion follows reviewQuestion if the client gets an error. tooLarge says that the error is about
+// the size of the request. t may be nil.
+func (t *pendingTurn) noteFailedQuestion(r *request, tooLarge bool) {
 	if t == nil || t.question == nil {
 		return
 	}
 	t.question.Failed = true
+	t.question.TooLarge = tooLarge
 	t.postQuestion(r)
 }
 
-// postQuestion returns turn.Window.FailedFiles. Without a leader that is 0, so no file is lost.
-func (t *pendingTurn) postQuestion(r *request) int {
+// postQuestion returns the leader's counts of failed files. Without a leader they are 0, so no file is lost.
+func (t *pendingTurn) postQuestion(r *request) turn.Window {
 	if len(t.question.Files) == 0 {
-		return 0
+		return turn.Window{}
 	}
 	// The id must be the same for the client's next request, which may get another new or linked context.
 	id := t.id
@@ -125,9 +132,9 @@ func (t *pendingTurn) postQuestion(r *request) int {
 		return w, err
 	})
 	if err != nil {
-		return 0
+		return turn.Window{}
 	}
-	return min(w.FailedFiles, len(t.question.Files))
+	return w
 }
 
 // checkNewFiles returns an error if a message of the newest question is too large to be stored with its new
@@ -159,7 +166,7 @@ func (t *pendingTurn) checkNewFiles(r *request) error {
 	}
 	for _, f := range newFiles {
 		if size := sizes[f.path[0]]; size > limit {
-			t.noteFailedQuestion(r)
+			t.noteFailedQuestion(r, true)
 			return feature.Reject(http.StatusRequestEntityTooLarge, client.ErrTooLarge, fmt.Sprintf(
 				"a message has %d bytes with its files, and this node stores at most %d, so the model was not called; "+
 					"send a smaller file or its URL, or raise FASTPACA_MAX_BODY_BYTES", size, limit))

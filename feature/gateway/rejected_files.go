@@ -136,11 +136,12 @@ func (x *exchange) dropBlamedFiles() bool {
 }
 
 // dropFailedFiles follows an overflow, which a long PDF may have caused for its own question already. It reports
-// whether the request changes. Otherwise the cut would take all history before it takes that file.
+// whether the request changes. Otherwise the cut would take all history before it takes that file. Other files
+// stay, such as a tool's screenshot or the photo of a question that has met an outage.
 func (x *exchange) dropFailedFiles() bool {
 	t := x.turn
 	before := len(t.files.named)
-	for _, f := range t.question.files {
+	for _, f := range t.question.files[:t.question.tooLarge] {
 		if t.question.isEarlier(f) && !slices.Contains(t.files.named, f.hash()) {
 			t.files.named = append(t.files.named, f.hash())
 		}

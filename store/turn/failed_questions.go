@@ -17,8 +17,15 @@ type Question struct {
 	Files []uint64
 	// Messages, Parts and Texts count what it consists of. A text is a kind of part.
 	Messages, Parts, Texts int
-	// Failed says that the client gets an error for it.
-	Failed bool `json:",omitempty"`
+	// Failed says that the client gets an error for it, and TooLarge that this error is about its size.
+	Failed   bool `json:",omitempty"`
+	TooLarge bool `json:",omitempty"`
+}
+
+// failedQuestion is the leader's memory of a Question.
+type failedQuestion struct {
+	size     questionSize
+	tooLarge bool
 }
 
 // questionSize has the counts of a Question. Texts are not compared, since clients add retrieved text or a
@@ -44,15 +51,26 @@ func (l *Leader) reviewQuestion(op *store.Op, q *Question) (*Window, error) {
 	size := questionSize{q.Messages, q.Parts, q.Texts}
 	// A failed question is remembered by its context and all its files, which begin those of the next one.
 	key := KeyOfBytes(op.ID)
+	var failed failedQuestion
 	for i, file := range q.Files {
 		key = Key([2]uint64{key, file})
-		if size.continues(l.failedQuestions.Get(key)) {
-			out.FailedFiles = i + 1
+		failed = l.failedQuestions.Get(key)
+		if !size.continues(failed.size) {
+			continue
+		}
+		out.FailedFiles = i + 1
+		if failed.tooLarge {
+			out.TooLargeFiles = i + 1
 		}
 	}
-	// Without a new file, the earlier entry stays, so that a retry of this request still continues it.
-	if q.Failed && out.FailedFiles < len(q.Files) {
-		l.failedQuestions.Put(key, size)
+	if !q.Failed {
+		return out, nil
 	}
+	// Without a new file, the earlier size stays, so that a retry of this request still continues it.
+	if out.FailedFiles < len(q.Files) {
+		failed.size = size
+	}
+	failed.tooLarge = failed.tooLarge || q.TooLarge
+	l.failedQuestions.Put(key, failed)
 	return out, nil
 }
