@@ -164,6 +164,23 @@ func TestFileThatOverflowsAfterAnOutageEndsNoChat(t *testing.T) {
 	})
 }
 
+func TestFailedQuestionIsKnownDespiteANewSignature(t *testing.T) {
+	const bad = "https://files.invalid/bad.heic"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.each("signed", func(g *rig, path, id string) {
+			c := &chatClient{rig: g, path: path, id: id, mode: "auto", model: "m"}
+			rejected := g.rejectFile(path, bad, rejection{status: 400, text: "Unsupported image"})
+			ask := func(url string, later ...string) int {
+				res, _ := c.send(rejected, questionForms[0].ask(path, imagePart(path, url), later...)...)
+				return res.Status
+			}
+			require.Equal(t, http.StatusBadRequest, ask(bad+"?signature=1"))
+			require.Equal(t, http.StatusBadRequest, ask(bad+".other?signature=1", "And this?"))
+			require.Equal(t, http.StatusOK, ask(bad+"?signature=2", "Never mind."))
+		})
+	})
+}
+
 func TestEachNodeKnowsOfAFailedQuestion(t *testing.T) {
 	const bad = "https://files.invalid/bad.png"
 	withNodes(t, 3, nil, func(t *testing.T, g *rig) {

@@ -19,7 +19,8 @@ import (
 // question is the input after the newest reply: one or more messages of the user, or tool results.
 type question struct {
 	turn.Question
-	files []file
+	files  []file
+	hashes []uint64 // of files. Those in Question.Files ignore the signature of a URL.
 	// last is the index of its last message from the user. hasResult says that one is from a tool.
 	last      int
 	hasResult bool
@@ -71,7 +72,8 @@ func readQuestion(messages [][]byte) *question {
 		}
 	}
 	for _, f := range q.files {
-		q.Files = append(q.Files, f.hash())
+		q.hashes = append(q.hashes, f.hash())
+		q.Files = append(q.Files, f.unsignedHash())
 		if f.path[0] < first { // the user has gone on after a tool's result
 			q.earlier++
 		}
@@ -85,7 +87,7 @@ func (q *question) isEarlier(f file) bool {
 		return false
 	}
 	hash := f.hash()
-	return slices.Contains(q.Files[:q.earlier], hash) && !slices.Contains(q.Files[q.earlier:], hash)
+	return slices.Contains(q.hashes[:q.earlier], hash) && !slices.Contains(q.hashes[q.earlier:], hash)
 }
 
 // reviewQuestion sets t.question, unless it is set.
