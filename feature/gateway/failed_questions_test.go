@@ -233,6 +233,17 @@ func TestNewFileThatCannotBeStoredIsRejectedAndEndsNoChat(t *testing.T) {
 	})
 }
 
+func TestRejectedFilesGetARemedyThatWorksByDefault(t *testing.T) {
+	suite.Sequential(t)
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		photo := withParts(inlineImage(chat, pngOf(100, 14<<20)))
+		res := g.Do("POST", chat, doc{"model": "m", "messages": []doc{photo}}, "X-Fastpaca-Context", "c")
+		require.Equal(t, http.StatusRequestEntityTooLarge, res.Status)
+		require.Contains(t, res.Text, "a message of its own")
+		require.NotContains(t, res.Text, "FASTPACA_MAX_BODY_BYTES", "no value raises the default limit")
+	})
+}
+
 func TestLargeFilesThatFailNoCall(t *testing.T) {
 	withSmallWrites(t, func(t *testing.T, g *rig, large string) {
 		small := pngOf(100, 300)

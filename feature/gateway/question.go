@@ -169,12 +169,23 @@ func (t *pendingTurn) checkNewFiles(r *request) error {
 	for _, f := range newFiles {
 		if size := sizes[f.path[0]]; size > limit {
 			t.noteFailedQuestion(r, true)
-			return feature.Reject(http.StatusRequestEntityTooLarge, client.ErrTooLarge, fmt.Sprintf(
-				"a message has %d bytes with its files, and this node stores at most %d, so the model was not called; "+
-					"send a smaller file or its URL, or raise FASTPACA_MAX_BODY_BYTES", size, limit))
+			return messageTooLarge(size, limit)
 		}
 	}
 	return nil
+}
+
+// largestBodyBytes is the highest value of FASTPACA_MAX_BODY_BYTES.
+const largestBodyBytes = 16 << 20
+
+// messageTooLarge is the error of checkNewFiles.
+func messageTooLarge(size, limit int) error {
+	remedy := "send a smaller file or its URL, or each file in a message of its own"
+	if limit < largestBodyBytes {
+		remedy += ", or raise FASTPACA_MAX_BODY_BYTES"
+	}
+	return feature.Reject(http.StatusRequestEntityTooLarge, client.ErrTooLarge, fmt.Sprintf(
+		"a message has %d bytes with its files, and this node stores at most %d, so the model was not called; %s", size, limit, remedy))
 }
 
 var errQuestionCut = feature.Reject(http.StatusBadRequest, client.Code(turn.ErrTooLong),
