@@ -57,6 +57,9 @@ func (op *Op) ForModel(name string) {
 // Estimator returns the name of the estimator that counts the messages of the operation. It follows Prepare.
 func (op *Op) Estimator() string { return op.lesson.estimator }
 
+// LearnsEstimator reports whether a write of the operation would store another estimator. It follows Prepare.
+func (op *Op) LearnsEstimator() bool { return op.lesson.isNew }
+
 // NoteRead follows the Read of a window in a format, by a caller who may write. The context learns from it
 // with its next write. Only the leader can remember that, so a follower returns ErrNotLeader in this case.
 func (op *Op) NoteRead(format string) error {

@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -69,5 +70,18 @@ func TestContextLearnsFromTheModelOfEachTurn(t *testing.T) {
 
 		require.Equal(t, "chars:4", after("chosen", "gemini-3", "X-Fastpaca-Settings", `{"token_estimator":"chars:4"}`))
 		require.Equal(t, "chars:4", after("chosen", "gemini-3"))
+	})
+}
+
+// A context that usage reports have calibrated learns nothing, so a turn's report must not overtake its write.
+func TestContextLearnsBeforeTheUsageOfTheTurn(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for n := range 100 {
+			id := fmt.Sprint("c", n)
+			for _, model := range []string{"m", "gemini-3"} {
+				g.OK("POST", chat, conversation(chat, doc{"model": model}, "Hello."), "X-Fastpaca-Context", id)
+			}
+			require.Equal(t, "auto:gemini", g.OK("GET", "/v1/contexts/"+id, nil).Fields().Text("token_estimator"), id)
+		}
 	})
 }
