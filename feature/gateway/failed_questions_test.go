@@ -300,3 +300,20 @@ func TestBudgetCutsNoNewFile(t *testing.T) {
 		}
 	})
 }
+
+// A bot in a group chat sends all that was said since its last reply.
+func TestBudgetMayCutTheOlderFilesOfABacklog(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.each("backlog", func(g *rig, path, id string) {
+			var list []doc
+			for n := range 20 {
+				list = append(list, withParts(inlineImage(path, pngOf(1000, 300+n))))
+			}
+			res := g.Do("POST", path, doc{"model": "m", listField(path): append(list, user("Hello, bot."))},
+				"X-Fastpaca-Context", id, "X-Fastpaca-Window", "budget_tokens=5000")
+			require.Equal(t, http.StatusOK, res.Status, res.Text)
+			require.NotEmpty(t, res.Header.Get("X-Fastpaca-Truncated"))
+			require.Contains(t, g.body(), pngOf(1000, 319))
+		})
+	})
+}

@@ -96,10 +96,23 @@ func (t *pendingTurn) reviewQuestion(r *request) {
 		return
 	}
 	t.question = readQuestion(unanswered(t.want.Input))
-	known := t.postQuestion(r)
-	count := len(t.question.files)
-	t.question.earlier = max(t.question.earlier, min(known.FailedFiles, count))
-	t.question.tooLarge = min(known.TooLargeFiles, count)
+	if known, ok := t.postQuestion(r); ok { // without a leader all files count as new, so none is lost
+		t.question.noteFailedFiles(&known)
+	}
+}
+
+// noteFailedFiles adds what the leader knows of the question's files.
+func (q *question) noteFailedFiles(known *turn.Window) {
+	failed := known.FailedFiles
+	// Fallback for 0.12, whose leader remembers no failure. Only the last message is new then, or else a
+	// failed question would block its chat until the upgrade ends.
+	if !known.ReviewedQuestion {
+		for failed < len(q.files) && q.files[failed].path[0] < q.last {
+			failed++
+		}
+	}
+	q.earlier = max(q.earlier, min(failed, len(q.files)))
+	q.tooLarge = min(known.TooLargeFiles, len(q.files))
 }
 
 // noteFailedQuestion follows reviewQuestion if the client gets an error. tooLarge says that the error is about
@@ -113,10 +126,10 @@ func (t *pendingTurn) noteFailedQuestion(r *request, tooLarge bool) {
 	t.postQuestion(r)
 }
 
-// postQuestion returns the leader's counts of failed files. Without a leader they are 0, so no file is lost.
-func (t *pendingTurn) postQuestion(r *request) turn.Window {
+// postQuestion returns the leader's counts of failed files. ok is false if there is no file, or no leader.
+func (t *pendingTurn) postQuestion(r *request) (_ turn.Window, ok bool) {
 	if len(t.question.Files) == 0 {
-		return turn.Window{}
+		return turn.Window{}, false
 	}
 	// The id must be the same for the client's next request, which may get another new or linked context.
 	id := t.id
@@ -133,10 +146,7 @@ func (t *pendingTurn) postQuestion(r *request) turn.Window {
 		w, _, err := t.store.Chat(id).BeginTurn(ctx, t.key, &want, "")
 		return w, err
 	})
-	if err != nil {
-		return turn.Window{}
-	}
-	return w
+	return w, err == nil
 }
 
 // checkNewFiles returns an error if a message of the newest question is too large to be stored with its new
@@ -192,8 +202,8 @@ var errQuestionCut = feature.Reject(http.StatusBadRequest, client.Code(turn.ErrT
 	"the files of the newest question exceed the token budget or the model's limit, so the model was not called; "+
 		"send fewer or smaller files, raise the budget, or send the question as one message")
 
-// cutsQuestion reports whether the window lacks a new file. A cut keeps only the last message of a question
-// for certain.
+// cutsQuestion reports whether the window lacks all new files. A cut keeps only the last message of a question
+// for certain. It may take some files, since a bot in a group chat sends a long backlog as one question.
 func (x *exchange) cutsQuestion() bool {
 	t := x.turn
 	if t.Truncated == 0 || len(t.input) == 1 {
@@ -210,8 +220,7 @@ func (x *exchange) cutsQuestion() bool {
 	}
 	sent := x.sentMessages()
 	// Rendering may change a file's part, or separate two messages. So both the count and the hash must show it.
-	kept := len(listFiles(unanswered(sent)))
-	if kept >= len(input.files) {
+	if len(listFiles(unanswered(sent))) > 0 {
 		return false
 	}
 	t.reviewQuestion(x.request)
@@ -220,5 +229,6 @@ func (x *exchange) cutsQuestion() bool {
 	for _, f := range listFiles(sent) {
 		isSent[f.hash()] = true
 	}
-	return kept < len(newFiles) && slices.ContainsFunc(newFiles, func(f file) bool { return mayBeCut(f) && !isSent[f.hash()] })
+	hasSentFile := slices.ContainsFunc(newFiles, func(f file) bool { return isSent[f.hash()] })
+	return !hasSentFile && slices.ContainsFunc(newFiles, mayBeCut)
 }
