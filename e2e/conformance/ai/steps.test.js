@@ -410,13 +410,18 @@ test('without args, a result from the browser may exceed the budget', async () =
 });
 
 const cached = message => ({ ...message, providerOptions: { anthropic: { cacheControl: { type: 'ephemeral' } } } });
+const redactInPlace = messages => {
+  for (const part of messages.flatMap(({ content }) => content)) part.text &&= part.text.replace('<<private>>', 'XXX');
+  return messages;
+};
 for (const [name, change, getsSummary] of [
   ['redacts', messages => JSON.parse(JSON.stringify(messages).replaceAll('<<private>>', 'XXX')), false],
+  ['redacts in place', redactInPlace, false],
   ['removes', messages => messages.toSpliced(1, 1), false],
   ['only adds', messages => [{ role: 'system', content: 'Added.' }, ...messages.map(cached)], true],
 ]) {
   test(`a summary in the middle of a run, if the application ${name}`, async () => {
-    const id = `summary-${name.replace(' ', '-')}`;
+    const id = `summary-${name.replaceAll(' ', '-')}`;
     const context = { budget: 700, policy: { strategy: 'budget', config: { max_tool_result_tokens: 150 } } };
     await saveChat({ id, messages: [say('q0', 'user', '<<task>>'), say('a0', 'assistant', '<<private>>')] }, { client, context });
     const summarize = n => n === 2 && client.conversation(id).summarize([say('s', 'user', 'In short: <<private>>')], { throughSeq: 2 });
@@ -450,6 +455,39 @@ test('an edit in the middle of a run does not bypass a redaction', async () => {
   const answer = ({ args }) => streamText({ model: brain, stopWhen: () => false, ...args, messages: args.messages.with(1, { role: 'assistant', content: 'XXX' }) });
   await (await answerChat({ id: 'edited-mid-run', message: say('q', 'user', '<<task>>') }, answer, { client, tools })).text();
   assert.deepEqual(prompts.map(marks), [['<<task>>'], ['<<task>>', '<<1>>']]);
+});
+
+test('a later step redacts in place, also a message that an earlier one has marked', async () => {
+  for (const isMarked of [false, true]) {
+    const id = crypto.randomUUID();
+    await saveChat({ id, messages: [say('q0', 'user', '<<task>>'), say('a0', 'assistant', '<<private>>')] }, { client });
+    const summarize = n => n === 3 && client.conversation(id).summarize([say('s', 'user', 'In short: <<private>>')], { throughSeq: 2 });
+    const prepareStep = ({ messages, stepNumber }) => {
+      if (isMarked && stepNumber === 0) Object.assign(messages[1], cached(messages[1]));
+      return { messages: stepNumber >= 2 ? redactInPlace(messages) : messages };
+    };
+    const { handle, calls } = backEnd(reads(3, summarize), { tools, prepareStep });
+    await post(handle, { id, message: say('q', 'user', '<<go>>') });
+    assert.deepEqual(calls.map(prompt => marks(prompt).includes('<<private>>')), [true, true, false, false]);
+  }
+});
+
+test("a change in place to the result of prepareStep reaches later calls as a changed copy's would", async () => {
+  const promptsWith = async copy => {
+    const prompts = [];
+    const brain = model(({ prompt }) => reads(2)(prompt, prompts.push(prompt)));
+    const answer = ({ args }) => {
+      const prepareStep = async step => {
+        const messages = copy((await args.prepareStep(step)).messages);
+        messages[0].content[0].text += ` <<step${step.stepNumber}>>`;
+        return { messages };
+      };
+      return streamText({ model: brain, stopWhen: () => false, ...args, prepareStep });
+    };
+    await (await answerChat({ id: crypto.randomUUID(), message: say('q', 'user', '<<go>>') }, answer, { client, tools })).text();
+    return prompts.map(marks);
+  };
+  assert.deepEqual(await promptsWith(messages => messages), await promptsWith(json));
 });
 
 const summarize = (chat, throughSeq, text = '<<new>> private') => chat.summarize([say('s', 'user', text)], { throughSeq });

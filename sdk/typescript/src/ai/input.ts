@@ -5,6 +5,8 @@
  * this is a three-way merge. The stored messages are the base, the window decides which of them stay
  * and how long results are, and the input decides what they say and their order. Once the application
  * has redacted or removed anything, the model gets no message that the application has not seen.
+ *
+ * The application gets copies, so that the merge also notices a change in place.
  */
 import type { ModelMessage } from 'ai';
 import { liftFiles } from './files.js';
@@ -49,6 +51,18 @@ interface Merged {
 
 export function unitsOf(from: string, seq: number, messages: ModelMessage[]): Unit[] {
   return splitResults(messages).map(message => ({ from, seq, message }));
+}
+
+/** Copies the arrays and plain objects of a message for the model. Strings, URLs and binary data stay shared. */
+export function copyMessage<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyMessage) as T;
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const copy = { ...value };
+  for (const name in copy) {
+    if (typeof copy[name] === 'object') copy[name] = copyMessage(copy[name]);
+  }
+  return copy;
 }
 
 /** The inputs of the model calls of one reply. */
@@ -98,7 +112,7 @@ export class Inputs {
       }
       if (!item.own) continue;
       const message = liftFiles(withServersChanges(item.own, item.message, inWindow.get(item)!), carries);
-      output.push(message);
+      output.push(copyMessage(message));
       sent.push(item);
       if (carries) item.expected = message;
     }
@@ -118,8 +132,9 @@ export class Inputs {
     for (const [n, entry] of sources.entries()) {
       if (!entry || (entry.own && isSame(given[n], entry.expected))) continue;
       entry.isRedacted ||= !isSame(contentOf(given[n]), contentOf(entry.expected));
-      entry.own = given[n];
-      entry.expected = given[n];
+      // The application may change the given message again at a later step.
+      entry.own = copyMessage(given[n]);
+      entry.expected = entry.own;
     }
     return { given, sources };
   }
@@ -209,8 +224,8 @@ function contentOf(message: ModelMessage): unknown[] {
 
 /** Returns for each given message its index among the expected ones, or -1 if it is an addition. */
 function align(given: ModelMessage[], expected: ModelMessage[]): number[] {
-  // Most applications change nothing. A key takes time for the length of its text, so only new objects get one.
-  const isInPlace = (message: ModelMessage, n: number) => message === expected[n] || keyOf(message) === keyOf(expected[n]);
+  // Most applications change nothing. A key takes time for the length of its text, so only changed messages get one.
+  const isInPlace = (message: ModelMessage, n: number) => isSame(message, expected[n]) || keyOf(message) === keyOf(expected[n]);
   if (given.length === expected.length && given.every(isInPlace)) return [...given.keys()];
 
   const byKey = new Map<string, number[]>();
