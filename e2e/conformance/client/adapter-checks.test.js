@@ -148,3 +148,20 @@ test('a token that may only view gets nothing of a chat that its client has load
   key = config.apiKey;
   assert.deepEqual(await loadedIds(), ['prompt', 'q']);
 });
+
+test("a token that may only view gets the text of another program's chat with tools", async () => {
+  const id = crypto.randomUUID();
+  const admin = createClient(config);
+  const call = { id: 'c', type: 'function', function: { name: 'stock', arguments: '{}' } };
+  await admin.forOwner(owner).conversation(id).append([
+    { role: 'user', content: 'In stock?' },
+    { role: 'assistant', content: 'Checking.', tool_calls: [call] },
+    { role: 'tool', tool_call_id: 'c', content: '3' },
+    { role: 'assistant', content: 'Yes.' },
+  ], { create: true });
+  const { token } = await admin.createToken({ owner, scopes: ['view'] });
+  const client = createClient({ ...config, apiKey: token, onWarning() {} });
+  const texts = async options => (await loadChat(id, { client, ...options })).map(({ parts }) => parts[0].text);
+  assert.deepEqual(await texts(), ['In stock?', 'Checking.', 'Yes.']);
+  assert.deepEqual(await texts({ limit: 1 }), ['Yes.']);
+});

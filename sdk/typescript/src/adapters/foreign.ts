@@ -91,7 +91,9 @@ export async function convertForeign<S extends object>(
   });
 }
 
-function bySeq(pages: Converted[]): Map<number, Fields[]> {
+/** Returns undefined if the server has ignored the format, as it does for a token that may only view. */
+function bySeq(pages: Converted[]): Map<number, Fields[]> | undefined {
+  if (pages.some(({ messages, seqs }) => messages.length > 0 && !seqs)) return undefined;
   const converted = new Map<number, Fields[]>();
   for (const { messages, seqs = [] } of pages) {
     for (const [n, message] of messages.entries()) {
