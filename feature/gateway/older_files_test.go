@@ -31,6 +31,7 @@ func TestRetryKeepsTheFilesOfTheNewestQuestion(t *testing.T) {
 		{"files after a result", [][]byte{photo("old"), reply, photo("new"), call, plainResult, photo("result")}, 2, []string{"photo-new", "photo-result"}},
 		{"screenshots", [][]byte{photo("new"), call, screen("old"), call, screen("result")}, 1, []string{"photo-new", "photo-result"}},
 		{"prefill", [][]byte{photo("old"), reply, photo("new"), reply}, 2, []string{"photo-new"}},
+		{"two messages and a prefill", [][]byte{photo("old"), reply, photo("new"), photo("next"), reply}, 3, []string{"photo-new", "photo-next"}},
 		{"earlier loop", [][]byte{photo("old"), call, result, reply, photo("new")}, 1, []string{"photo-new"}},
 		{"question without a reply", [][]byte{photo("old"), photo("new")}, 1, []string{"photo-new"}},
 	}

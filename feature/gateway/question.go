@@ -19,8 +19,9 @@ import (
 // question is the input after the newest reply: one or more messages of the user, or tool results.
 type question struct {
 	turn.Question
-	files  []file
-	hashes []uint64 // of files. Those in Question.Files ignore the signature of a URL.
+	messages [][]byte
+	files    []file
+	hashes   []uint64 // of files. Those in Question.Files ignore the signature of a URL.
 	// last is the index of its last message from the user. hasResult says that one is from a tool.
 	last      int
 	hasResult bool
@@ -30,29 +31,49 @@ type question struct {
 	tooLarge int
 }
 
-// unanswered returns the messages after the newest reply, without a prefill that follows them.
-func unanswered(messages [][]byte) [][]byte {
+// questionPlace says where the newest question is in a list of messages.
+type questionPlace struct {
+	// start and end enclose the messages after the newest reply, without a prefill that follows them.
+	start, end int
+	// first is the first of those from the user. last is the newest message from the user, which precedes
+	// start in a tool loop. Each is -1 if there is none.
+	first, last int
+}
+
+// locateQuestion finds the newest question.
+func locateQuestion(messages [][]byte) questionPlace {
 	var m message.Message
 	isReply := func(i int) bool {
 		return m.Read(messages[i]) == nil && (m.Role == message.RoleAssistant || m.Has(message.KindCall))
 	}
-	end := len(messages)
-	for end > 0 && isReply(end-1) {
-		end--
+	asks := func(i int) bool {
+		return m.Read(messages[i]) == nil && m.Begins && !carriesResultFiles(messages, i)
 	}
-	start := end
-	for start > 0 && !isReply(start-1) {
-		start--
+	at := questionPlace{end: len(messages), first: -1}
+	for at.end > 0 && isReply(at.end-1) {
+		at.end--
 	}
-	return messages[start:end]
+	at.start = at.end
+	for at.start > 0 && !isReply(at.start-1) {
+		at.start--
+		if asks(at.start) {
+			at.first = at.start
+		}
+	}
+	at.last = at.end - 1
+	for at.last >= 0 && !asks(at.last) {
+		at.last--
+	}
+	return at
 }
 
-// readQuestion describes the result of unanswered.
+// readQuestion describes the end of a list of messages. Its indexes count from the newest reply.
 func readQuestion(messages [][]byte) *question {
-	q := &question{files: listFiles(messages)}
-	first := -1 // the first message from the user
+	at := locateQuestion(messages)
+	q := &question{messages: messages[at.start:at.end], last: max(at.last-at.start, 0)}
+	q.files = listFiles(q.messages)
 	var m message.Message
-	for i, text := range messages {
+	for _, text := range q.messages {
 		if m.Read(text) != nil || m.Role == message.RoleSystem {
 			continue
 		}
@@ -64,17 +85,11 @@ func readQuestion(messages [][]byte) *question {
 			}
 		}
 		q.hasResult = q.hasResult || m.Has(message.KindResult)
-		if m.Begins && !carriesResultFiles(messages, i) {
-			q.last = i
-			if first < 0 {
-				first = i
-			}
-		}
 	}
 	for _, f := range q.files {
 		q.hashes = append(q.hashes, f.hash())
 		q.Files = append(q.Files, f.unsignedHash())
-		if f.path[0] < first { // the user has gone on after a tool's result
+		if at.start+f.path[0] < at.first { // the user has gone on after a tool's result
 			q.earlier++
 		}
 	}
@@ -95,7 +110,7 @@ func (t *pendingTurn) reviewQuestion(r *request) {
 	if t.question != nil {
 		return
 	}
-	t.question = readQuestion(unanswered(t.want.Input))
+	t.question = readQuestion(t.want.Input)
 	if known, ok := t.postQuestion(r); ok { // without a leader all files count as new, so none is lost
 		t.question.noteFailedFiles(&known)
 	}
@@ -157,15 +172,14 @@ func (t *pendingTurn) checkNewFiles(r *request) error {
 	if limit == 0 || !t.mustBeStored() || !slices.ContainsFunc(t.input, isTooLarge) {
 		return nil
 	}
-	messages := unanswered(t.input)
-	input := readQuestion(messages)
+	input := readQuestion(t.input)
 	// An agent cannot take a result back. It may also send a tool's file as the user's next message.
 	if input.hasResult {
 		return nil
 	}
 	t.reviewQuestion(r)
-	sizes := make([]int, len(messages)) // without the earlier files
-	for i, m := range messages {
+	sizes := make([]int, len(input.messages)) // without the earlier files
+	for i, m := range input.messages {
 		sizes[i] = len(m)
 	}
 	var newFiles []file
@@ -213,14 +227,14 @@ func (x *exchange) cutsQuestion() bool {
 	if len(messages) == 0 { // a regeneration
 		messages = t.Unpurged(t.want.Input, 0)
 	}
-	input := readQuestion(unanswered(messages))
+	input := readQuestion(messages)
 	mayBeCut := func(f file) bool { return f.path[0] < input.last }
 	if !slices.ContainsFunc(input.files, mayBeCut) {
 		return false
 	}
 	sent := x.sentMessages()
 	// Rendering may change a file's part, or separate two messages. So both the count and the hash must show it.
-	if len(listFiles(unanswered(sent))) > 0 {
+	if len(readQuestion(sent).files) > 0 {
 		return false
 	}
 	t.reviewQuestion(x.request)
