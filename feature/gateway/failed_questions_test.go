@@ -120,6 +120,30 @@ func TestWhichFilesAreNewAfterAFailedQuestion(t *testing.T) {
 	})
 }
 
+func TestFailedFileFailsNoToolStepOfTheNextQuestion(t *testing.T) {
+	const bad = "https://files.invalid/bad.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for n, text := range []string{"Could not process image", "prompt is too long"} {
+			for _, form := range questionForms {
+				g.each(fmt.Sprint(form.name, n), func(g *rig, path, id string) {
+					c := &chatClient{rig: g, path: path, id: id, mode: "auto", model: "m"}
+					c.send(new(int), user("First question."))
+					file := imagePart(path, bad)
+					rejected := g.rejectFile(path, bad, rejection{status: 400, text: text})
+					res, _ := c.send(rejected, form.ask(path, file)...)
+					require.Equal(t, http.StatusBadRequest, res.Status)
+
+					step := photoStep(path, []doc{textPart(path, "Found it.")})[1:]
+					res, _ = c.send(rejected, append(form.ask(path, file, "Never mind."), step...)...)
+					require.Equal(t, http.StatusOK, res.Status, res.Text)
+					require.Equal(t, "1", res.Header.Get(filesLeftOut))
+					require.Contains(t, c.body(), "First question.")
+				})
+			}
+		}
+	})
+}
+
 func TestOverflowOfTheHistoryCostsNoRecentFile(t *testing.T) {
 	const photo = "https://files.invalid/good.png"
 	withGateway(t, nil, func(t *testing.T, g *rig) {

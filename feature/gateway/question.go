@@ -29,6 +29,8 @@ type question struct {
 	earlier int
 	// tooLarge counts those at its start whose own question has failed for its size.
 	tooLarge int
+	// loopStart is the question that has begun the tool loop, if this one has only its results. Otherwise it is nil.
+	loopStart *question
 }
 
 // questionPlace says where the newest question is in a list of messages.
@@ -98,11 +100,20 @@ func readQuestion(messages [][]byte) *question {
 
 // isEarlier reports whether a file only precedes the newest question. q may be nil.
 func (q *question) isEarlier(f file) bool {
-	if q == nil || q.earlier == 0 {
+	if q == nil {
 		return false
 	}
 	hash := f.hash()
-	return slices.Contains(q.hashes[:q.earlier], hash) && !slices.Contains(q.hashes[q.earlier:], hash)
+	precedes := slices.Contains(q.hashes[:q.earlier], hash) || q.loopStart.isEarlier(f)
+	return precedes && !slices.Contains(q.hashes[q.earlier:], hash)
+}
+
+// tooLargeFiles returns the files whose own question has failed for its size. q may be nil.
+func (q *question) tooLargeFiles() []file {
+	if q == nil {
+		return nil
+	}
+	return slices.Concat(q.loopStart.tooLargeFiles(), q.files[:q.tooLarge])
 }
 
 // reviewQuestion sets t.question, unless it is set.
@@ -110,9 +121,18 @@ func (t *pendingTurn) reviewQuestion(r *request) {
 	if t.question != nil {
 		return
 	}
-	t.question = readQuestion(t.want.Input)
-	if known, ok := t.postQuestion(r); ok { // without a leader all files count as new, so none is lost
-		t.question.noteFailedFiles(&known)
+	review := func(messages [][]byte) *question {
+		q := readQuestion(messages)
+		if known, ok := t.postQuestion(r, q); ok { // without a leader all files count as new, so none is lost
+			q.noteFailedFiles(&known)
+		}
+		return q
+	}
+	t.question = review(t.want.Input)
+	// The client or the window may have joined a failed question with the one that the tool loop is for.
+	at := locateQuestion(t.want.Input)
+	if 0 <= at.last && at.last < at.start {
+		t.question.loopStart = review(t.want.Input[:at.last+1])
 	}
 }
 
@@ -138,12 +158,12 @@ func (t *pendingTurn) noteFailedQuestion(r *request, tooLarge bool) {
 	}
 	t.question.Failed = true
 	t.question.TooLarge = tooLarge
-	t.postQuestion(r)
+	t.postQuestion(r, t.question)
 }
 
 // postQuestion returns the leader's counts of failed files. ok is false if there is no file, or no leader.
-func (t *pendingTurn) postQuestion(r *request) (_ turn.Window, ok bool) {
-	if len(t.question.Files) == 0 {
+func (t *pendingTurn) postQuestion(r *request, q *question) (_ turn.Window, ok bool) {
+	if len(q.Files) == 0 {
 		return turn.Window{}, false
 	}
 	// The id must be the same for the client's next request, which may get another new or linked context.
@@ -156,7 +176,7 @@ func (t *pendingTurn) postQuestion(r *request) (_ turn.Window, ok bool) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), turn.Lease)
 	defer cancel()
-	want := turn.Request{ReadOnly: true, Question: &t.question.Question}
+	want := turn.Request{ReadOnly: true, Question: &q.Question}
 	w, err := retry(ctx, func() (turn.Window, error) {
 		w, _, err := t.store.Chat(id).BeginTurn(ctx, t.key, &want, "")
 		return w, err

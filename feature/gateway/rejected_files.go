@@ -48,6 +48,8 @@ type fileRetries struct {
 	newestOlder uint64
 	// sentAgain says that the newest question has a file that the model is remembered to reject.
 	sentAgain bool
+	// repeated says that a call was made again unchanged, after an error that has named a new file.
+	repeated bool
 }
 
 // missingFiles counts the files of the window that the model does not get, for any reason.
@@ -97,7 +99,7 @@ func (t *pendingTurn) withoutRejectedFiles(fields jsonscan.Fields, list string) 
 var fileWord = regexp.MustCompile(`(?i)\b(image|photo|audio|video|document|file|pdf|media|multimodal|download(ing)?)s?\b`)
 
 // dropBlamedFiles leaves out the older files that the error names, or all if it only speaks of files. It reports
-// whether that changes the request. It comes before the blind retries, so that a file costs no reasoning.
+// whether another call is worthwhile. It comes before the blind retries, so that a file costs no reasoning.
 func (x *exchange) dropBlamedFiles() bool {
 	t, blame := x.turn, blameOf(x.failure)
 	if t.want.Fit == turn.CutNothing {
@@ -111,9 +113,17 @@ func (x *exchange) dropBlamedFiles() bool {
 	if t.files.acquitted || t.files.dropsAll {
 		return false
 	}
-	older, _ := t.splitFiles(x.sentMessages())
+	older, newest := t.splitFiles(x.sentMessages())
 	paths := pathsIn(blame.text)
-	named := slices.DeleteFunc(slices.Clone(older), func(f file) bool { return !f.isAtAny(paths) && !f.isNamedIn(blame) })
+	isNamed := func(f file) bool { return f.isAtAny(paths) || f.isNamedIn(blame) }
+	named := slices.DeleteFunc(slices.Clone(older), func(f file) bool { return !isNamed(f) })
+	// The download of a new file may have failed only for a moment. A success without the older files would
+	// then blame those. They go only after a second error, since their number may lower the limit for each.
+	namesOnlyNew := len(named) == 0 && slices.ContainsFunc(newest, isNamed)
+	if namesOnlyNew && len(older) > 0 && !t.files.repeated {
+		t.files.repeated = true
+		return true
+	}
 	speaksOfFiles := len(named) > 0 || fileWord.MatchString(blame.text)
 	if !speaksOfFiles {
 		return false
@@ -141,7 +151,7 @@ func (x *exchange) dropBlamedFiles() bool {
 func (x *exchange) dropFailedFiles() bool {
 	t := x.turn
 	before := len(t.files.named)
-	for _, f := range t.question.files[:t.question.tooLarge] {
+	for _, f := range t.question.tooLargeFiles() {
 		if t.question.isEarlier(f) && !slices.Contains(t.files.named, f.hash()) {
 			t.files.named = append(t.files.named, f.hash())
 		}

@@ -387,3 +387,32 @@ func TestErrorPageOfAProxyCostsNoFile(t *testing.T) {
 		require.Contains(t, c.body(), good)
 	})
 }
+
+func TestSlowDownloadOfANewFileCostsNoOlderOne(t *testing.T) {
+	const old, slow = "https://files.invalid/old.png", "https://files.invalid/slow.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.each("slow", func(g *rig, path, id string) {
+			c := g.chatWithImages(path, id, old)
+			g.Next(testnode.FailWith(400, `{"error":{"message":"Timeout while downloading `+slow+`."}}`))
+			for _, input := range []doc{withParts(imagePart(path, slow)), user("Compare them.")} {
+				res, _ := c.send(new(int), input)
+				require.Equal(t, http.StatusOK, res.Status, res.Text)
+				require.Contains(t, c.body(), old)
+				require.Contains(t, c.body(), slow)
+			}
+		})
+	})
+}
+
+// Claude limits the size of each image once a request has many, and names the one that is too large.
+func TestOlderFilesMakeRoomForANewOneThatIsNamed(t *testing.T) {
+	const old, large = "https://files.invalid/old.png", "https://files.invalid/large.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		c := g.chatWithImages(messages, "many", old)
+		rejections := g.reject(400, "messages.2.content.0.image: too large for many-image requests", containing(old))
+		res, _ := c.send(rejections, withParts(imagePart(messages, large)))
+		require.Equal(t, http.StatusOK, res.Status, res.Text)
+		require.Equal(t, "1", res.Header.Get(filesLeftOut))
+		require.Contains(t, c.body(), large)
+	})
+}
