@@ -57,6 +57,20 @@ for (const [name, change, window, chat] of [
   });
 }
 
+test('a first run does not store a purged chat again', async () => {
+  const { ask, chat } = await setUp({ history: [] });
+  const model = {
+    async getResponse() {
+      await chat.purge();
+      return { usage: new Usage(), output: [said('SECRET')] };
+    },
+  };
+  const session = new FastpacaSession({ baseUrl, sessionId: chat.id });
+  await assert.rejects(run(new Agent({ name: 'Clerk', model }), 'SECRET', session.runOptions()), { code: 'context_purged' });
+  await assert.rejects(chat.info(), { code: 'context_not_found' });
+  assert.equal((await ask('go')).finalOutput, 'Done.');
+});
+
 test('a streamed first run has exact records', async () => {
   const { ask, session, stored } = await setUp({ steps: 1, history: [] });
   await (await ask('go', { stream: true })).completed;
