@@ -193,6 +193,35 @@ for (const isNewSession of [false, true]) {
   });
 }
 
+for (const [name, resume] of Object.entries({
+  'with runOptions': (agent, state, session) => run(agent, state, session.runOptions()),
+  'without runOptions': (agent, state, session) => run(agent, state, { session }),
+  'in a stream': async (agent, state, session) => (await run(agent, state, session.runOptions({ stream: true }))).completed,
+})) {
+  test(`an approval does not store a purged chat again, ${name}`, async () => {
+    const { ask, chat, agent } = await setUp({ steps: 1 });
+    agent.tools[0].needsApproval = async () => true;
+    const { state, interruptions } = await ask('go');
+    state.approve(interruptions[0]);
+    await chat.purge();
+    const session = new FastpacaSession({ baseUrl, sessionId: chat.id });
+    await assert.rejects(resume(agent, state, session), { code: 'context_purged' });
+    await assert.rejects(chat.info(), { code: 'context_not_found' });
+  });
+}
+
+test('a tool result creates a purged id in a first question, but not in a resumed run', async () => {
+  const { ask, chat, stored } = await setUp();
+  await chat.purge();
+  const call = { type: 'function_call', callId: 'c', name: 'read', arguments: '{}' };
+  const result = { type: 'function_call_result', callId: 'c', name: 'read', status: 'completed', output: 'OK' };
+  const input = [user('go'), call, result];
+  const resumed = new FastpacaSession({ baseUrl, sessionId: chat.id });
+  await assert.rejects(resumed.windowFilter({ modelData: { input } }), { code: 'context_purged' });
+  await ask(input);
+  assert.equal(outline(await stored()), 'go call OK Done.');
+});
+
 for (const [name, task, expected] of [
   ['leaves the history unchanged', 'TASK', ['preview', 'preview', 'preview']],
   ['redacts the history', 'TASK-secret', ['preview', 'preview context preview', 'preview']],
