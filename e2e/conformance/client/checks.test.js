@@ -209,15 +209,11 @@ test("an owner restricts each call to the user's chats", async () => {
   await assert.rejects(async () => client.conversation('of-8').update({ owner }), /forOwner/);
 });
 
-test('a token for named chats warns of an owner, and opens only those', async () => {
-  const { client, warnings } = watched();
-  for (const id of ['named', 'unnamed']) await client.conversation(id).create({ owner });
-  const { token } = await client.createToken({ owner, contexts: ['named'] });
-  warnsOnce({ warnings }, /ignores "owner" beside "contexts"/);
-  const browser = createClient({ baseUrl, apiKey: token });
-  await browser.conversation('named').info();
-  await assert.rejects(browser.conversation('unnamed').info());
-  await assert.rejects(client.createToken({ owner, metadata: owner, contexts: ['named'] }), { code: 'invalid_token' });
+test('a token is not issued for both an owner and named chats', async () => {
+  const { client } = watched();
+  const { id } = await client.conversation(crypto.randomUUID()).create({ owner });
+  const options = { owner: { user: 'u8' }, contexts: [id] };
+  await assert.rejects(client.createToken(options), { name: 'TypeError', message: /forOwner\(owner\)\.createToken/ });
 });
 
 test('the result of info is valid as settings, except for its TTL', async () => {

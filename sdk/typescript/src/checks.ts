@@ -113,10 +113,10 @@ export class Checks {
       throw new TypeError('createToken() has no option "context", and has sent nothing; pass { contexts: [id] }');
     }
     const metadata = this.filter('createToken', given);
-    // The server rejects both together, but programs spread their adapter's options beside `contexts`.
+    // A token for `contexts` would open them whoever owns them.
     if (given.owner && given.contexts !== undefined) {
-      this.warn('createToken', 'ignores "owner" beside "contexts"; to share one chat of an owner, call forOwner(owner).createToken({ contexts: [id] })');
-      return given.metadata;
+      const advice = 'to share one chat of an owner, call forOwner(owner).createToken({ contexts: [id] })';
+      throw new TypeError(`createToken() accepts "owner" or "contexts", not both, and has sent nothing; ${advice}`);
     }
     return metadata;
   }
