@@ -50,6 +50,25 @@ const window = await context.context({ format: 'openai' });
 assert.deepEqual(window.messages.map(({ role }) => role), ['user', 'assistant', 'tool', 'assistant']);
 assert.equal((await context.info()).metadata.user, 'u7');
 
+// A running agent does not store a purged session again, whether it has begun or resumed it
+const prefix = crypto.randomUUID();
+const begun = makeStore({ prefix });
+const resumed = makeStore({ prefix });
+await begun.append(key, transcript.slice(0, 2));
+await resumed.load(key);
+await createClient({ baseUrl }).conversation(await begun.contextId(key)).purge();
+const boundary = { type: 'system', subtype: 'compact_boundary', uuid: uuid(6), parentUuid: null };
+for (const running of [begun, resumed]) {
+  for (const entry of [transcript[2], transcript[5], boundary]) {
+    await assert.rejects(running.append(key, [entry]), { code: 'context_purged' });
+    assert.equal(await running.load(key), null);
+  }
+}
+// A new session may use its id
+await begun.append(key, transcript.slice(0, 2));
+await begun.append(key, transcript.slice(2));
+assert.deepEqual(await begun.load(key), transcript);
+
 // Long keys, and more entries than a request takes
 const long = { projectKey: 'é'.repeat(200), sessionId, subpath: 'subagents/agent-1' };
 const many = Array.from({ length: 2500 }, (_, n) => ({ type: 'x', n }));

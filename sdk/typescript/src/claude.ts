@@ -9,8 +9,10 @@
  * the entry is in `metadata.claude`.
  */
 import { asBegunWork, batches, beginTurn, collect, found, ownedClientOf, serverOwnerOf, sha256, type AdapterOptions, type OwnNames, type OwnerOption } from './adapters/common.js';
+import { createForHistory } from './adapters/history.js';
 import { join, split, type Chunked } from './claude/chunks.js';
 import type { FastpacaClient } from './client.js';
+import type { Context } from './context.js';
 import type { ContextConfig, ContextInfo } from './types.js';
 
 /** Names a transcript, as the SDK does. One with a subpath is that of a subagent. */
@@ -61,6 +63,8 @@ const ID_MAX_BYTES = 255;
 const SUMMARIES_AT_ONCE = 16;
 /** The server filters a list by at most so many fields, the owner's included. */
 const FILTER_FIELDS_MAX = 4;
+/** A store protects so many of the transcripts that it has used last from returning after a purge. */
+const KNOWN_IDS_MAX = 10_000;
 
 export class FastpacaSessionStore {
   private readonly client: FastpacaClient;
@@ -72,6 +76,8 @@ export class FastpacaSessionStore {
   private readonly unsure = new WeakMap<SessionStoreEntry, string>();
   /** The newest append of each transcript. The next one waits for it: entries keep their order. */
   private readonly appends = new Map<string, Promise<void>>();
+  /** The ids of the transcripts that this store has loaded or written, least recently used first. */
+  private readonly known = new Set<string>();
 
   constructor(options: FastpacaSessionStoreOptions = {}) {
     const { prefix = 'claude:', context = {} } = options;
@@ -98,7 +104,9 @@ export class FastpacaSessionStore {
     const id = await this.contextId(key);
     beginTurn(this.client, id);
     const entries = await this.entries(id);
-    return entries.length > 0 ? entries.map(toEntry) : null;
+    if (entries.length === 0) return null;
+    this.noteKnown(id);
+    return entries.map(toEntry);
   }
 
   async listSessions(projectKey: string): Promise<Array<{ sessionId: string; mtime: number }>> {
@@ -159,11 +167,33 @@ export class FastpacaSessionStore {
     // A transcript mirrors an agent that is already running, whatever its last entry is.
     await asBegunWork(context, async () => {
       const settings = { ...this.config, metadata };
+      // A new session may use the id of a purged one.
+      let continues = this.known.has(context.id) && !entries.some(beginsTranscript);
       for (const batch of batches([...messages.values()].flatMap(split))) {
-        await context.upsert(batch, { onSameId: 'skip', create: true, context: settings });
+        await this.store(context, batch, settings, continues);
+        this.noteKnown(context.id);
+        continues = true;
       }
     });
     for (const entry of entries) this.unsure.delete(entry);
+  }
+
+  /** Stores a batch. The rest of a transcript creates its context after an expiry, but not after a purge. */
+  private async store(context: Context, batch: object[], settings: ContextConfig, continues: boolean): Promise<void> {
+    if (continues) {
+      const stored = await found(context.upsert(batch, { onSameId: 'skip' }));
+      if (stored) return;
+      await createForHistory(this.client, context.id, settings);
+    }
+    await context.upsert(batch, { onSameId: 'skip', create: true, context: settings });
+  }
+
+  private noteKnown(id: string): void {
+    this.known.delete(id);
+    this.known.add(id);
+    if (this.known.size <= KNOWN_IDS_MAX) return;
+    const [oldest] = this.known;
+    this.known.delete(oldest);
   }
 
   private async summary(projectKey: string, session: ContextInfo): Promise<SessionSummaryEntry | undefined> {
@@ -203,6 +233,11 @@ export class FastpacaSessionStore {
     } while (cursor !== null);
     return contexts.filter(info => fields.every(([name, value]) => info.metadata[name] === value));
   }
+}
+
+/** Reports whether an entry is the first of a conversation. A compaction has no parent either, but its summary follows. */
+function beginsTranscript(entry: SessionStoreEntry): boolean {
+  return entry.parentUuid === null && entry.subtype !== 'compact_boundary';
 }
 
 /** The message for an entry. */
