@@ -84,3 +84,15 @@ func TestDefaultsCanBeTurnedOff(t *testing.T) {
 	require.Contains(t, (*requests)[0].query, "open_calls=drop&shorten_results=false")
 	require.Contains(t, (*requests)[0].body, `"config":{"keep":0.5,"keep_first":0}`)
 }
+
+func TestPolicyKeepsItsPinInARoundTrip(t *testing.T) {
+	for _, config := range []string{`{"keep":0.5,"keep_first":0}`, `{"keep":0.5,"keep_first":2}`, `{"keep":0.5}`} {
+		stored := says(200, `{"last_seq":0,"policy":{"strategy":"budget","config":`+config+`}}`)
+		c, requests := mock(t, stored, stored)
+		info, err := c.Conversation("a").Info(t.Context())
+		require.NoError(t, err)
+		_, err = c.Conversation("a").Put(t.Context(), &Settings{Policy: info.Policy})
+		require.NoError(t, err)
+		require.Contains(t, (*requests)[1].body, `"config":`+config)
+	}
+}
