@@ -14,7 +14,7 @@ import (
 type PurgeFilter struct {
 	Metadata map[string]string // fields that the metadata must have: one to four, none empty
 	Prefix   string            // of the id; optional
-	Status   string            // "active" or "tombstoned"; default: both
+	Status   string            // "active", "tombstoned" or "all", the default
 	// UpdatedBefore selects the conversations that have been unused since this time.
 	UpdatedBefore time.Time
 	// Progress, unless nil, gets the approximate number of purged conversations every few seconds
@@ -55,7 +55,7 @@ func (f *PurgeFilter) request(more object) Request {
 	}
 	body := object{
 		{"metadata", metadata}, {"updated_before", given(cutoffText(f.UpdatedBefore))},
-		{"prefix", given(f.Prefix)}, {"status", given(f.Status)}, {"except_metadata", except},
+		{"prefix", given(f.Prefix)}, {"status", given(statusFilter(f.Status))}, {"except_metadata", except},
 	}
 	return Request{Method: http.MethodPost, Path: purgesPath, Body: append(body, more...)}
 }

@@ -96,3 +96,14 @@ func TestPolicyKeepsItsPinInARoundTrip(t *testing.T) {
 		require.Contains(t, (*requests)[1].body, `"config":`+config)
 	}
 }
+
+func TestStatusAllRestrictsNothing(t *testing.T) {
+	c, requests := mock(t, says(200, `{"hits":[]}`), says(200, `{"ids":[],"count":0}`))
+	owner := map[string]any{"user": "u7"}
+	_, err := c.Search(t.Context(), "x", &SearchOptions{Owner: owner, Status: "all"})
+	require.NoError(t, err)
+	require.NotContains(t, (*requests)[0].query, "status")
+	_, err = c.PreviewPurge(t.Context(), PurgeFilter{Owner: owner, Status: "all"})
+	require.NoError(t, err)
+	require.NotContains(t, (*requests)[1].body, "status")
+}

@@ -205,6 +205,21 @@ test("a sweep's own changes do not fail the filter of its list", async () => {
   for (const name of ['m', 'next']) await admin.conversation(id).purgeMessage(name, options);
 });
 
+test("a list's status 'all' restricts no other call", async () => {
+  const { id, options } = await listedChat();
+  const chat = admin.conversation(id);
+  await chat.delete({ ...options, status: 'all' });
+  await chat.purge({ ...options, status: 'all' });
+
+  const filter = { owner: newOwner(), status: 'all' };
+  await newChat(filter.owner);
+  await admin.deleteContext(await newChat(filter.owner));
+  assert.deepEqual(await admin.search('salary', filter), await admin.search('salary', { owner: filter.owner }));
+  assert.equal((await admin.previewPurge(filter)).count, 2);
+  assert.equal((await admin.purgeContexts(filter)).count, 2);
+  assert.equal((await admin.purgeContexts({ owner: filter.owner }, filter)).count, 0);
+});
+
 test('a filter still protects a deleted chat', async () => {
   const { id, options } = await listedChat();
   const chat = admin.conversation(id);

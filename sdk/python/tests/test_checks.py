@@ -164,6 +164,18 @@ class Blocking(unittest.IsolatedAsyncioTestCase):
             self.assertEqual([one["id"] for one in everything], ids)
         self.assertEqual(len(await items(client.contexts(metadata=owner))), 3)
 
+    async def test_status_all_restricts_no_call(self) -> None:
+        client, owner = self.client(), {"user": str(uuid.uuid4())}
+        for _ in range(2):
+            chat = await done(client.get_or_create(uuid.uuid4(), owner=owner))
+            await done(chat.append(MESSAGE))
+        await done(chat.delete())
+        only = {"owner": owner, "status": "all"}
+        found = await done(client.search("salary", owner=owner))
+        self.assertEqual(await done(client.search("salary", **only)), found)
+        self.assertEqual((await done(client.preview_purge(**only)))["count"], 2)
+        self.assertEqual((await done(client.purge_contexts(**only)))["count"], 2)
+
     async def test_misspelled_owner_of_an_existing_chat_warns_once(self) -> None:
         method = self.method("chat", "get_or_create")
         await done(method(owner={"user": "u8"}))

@@ -72,6 +72,11 @@ function entriesOf(options: unknown): [name: string, value: any][] {
   return typeof options === 'object' ? Object.entries(options ?? {}).filter(([, value]) => value != null) : [];
 }
 
+/** Is `entriesOf` without a list's `status: 'all'`, which restricts nothing. */
+function restrictingEntriesOf(options: unknown): [name: string, value: any][] {
+  return entriesOf(options).filter(([name, value]) => fold(name) !== 'status' || value !== 'all');
+}
+
 function testOf(method: string, name: string): Test | undefined {
   return PRECONDITIONS.get(fold(name)) ?? (FILTERED.includes(method) ? FILTER_FIELDS.get(fold(name)) : undefined);
 }
@@ -102,7 +107,7 @@ export function preconditionsIn(options: object): Fields {
  */
 export function restrictionOf(method: string, options: CallOptions | undefined, deletions: Deletions): ((context: Context) => Promise<boolean>) | undefined {
   const isForServer = (name: string) => VERSIONED.includes(method) && fold(name) === 'ifversion';
-  const conditions = entriesOf(options).filter(([name]) => testOf(method, name) && !isForServer(name));
+  const conditions = restrictingEntriesOf(options).filter(([name]) => testOf(method, name) && !isForServer(name));
   if (conditions.length === 0) return undefined;
   const { signal, timeoutMs, headers, create }: Fields = options!;
   return async context => {
@@ -138,7 +143,7 @@ export function withIfVersion<T>(method: string, given: unknown, known: T): T {
 
 /** Fails if the options of a purge by filter have a restriction that its filter lacks. For `metadata`, see `addedMetadata`. */
 export function rejectMisplaced(filter: Fields, options: unknown): void {
-  for (const [name, value] of entriesOf(options)) {
+  for (const [name, value] of restrictingEntriesOf(options)) {
     const problem = `purgeContexts() has no option "${name}", and has sent nothing`;
     if (PRECONDITIONS.has(fold(name))) throw new TypeError(`${problem}; pass ifVersion to the purge() of each conversation`);
     if (!FILTER_FIELDS.has(fold(name)) || JSON.stringify(filter?.[name]) === JSON.stringify(value)) continue;

@@ -118,6 +118,8 @@ def _given(**restrictions: Any) -> dict[str, Any]:
         require_value(name, value)
         for field, inner in value.items() if isinstance(value, Mapping) else ():
             require_value(f'{name}["{field}"]', inner)
+    if given.get("status") == "all":  # the server has no name for its default
+        del given["status"]
     return given
 
 
