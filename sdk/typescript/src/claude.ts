@@ -235,8 +235,10 @@ export class FastpacaSessionStore {
   }
 }
 
-/** Reports whether an entry is the first of a conversation. A compaction has no parent either, but its summary follows. */
+/** Reports whether an entry is the first of a conversation: a question without a parent, or a hook's output before it. */
 function beginsTranscript(entry: SessionStoreEntry): boolean {
+  if (entry.type === 'user') return !entry.parentUuid;
+  // A compaction has no parent either, but its summary follows.
   return entry.parentUuid === null && entry.subtype !== 'compact_boundary';
 }
 
