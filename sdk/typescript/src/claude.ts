@@ -77,7 +77,7 @@ export class FastpacaSessionStore {
   /** The newest append of each transcript. The next one waits for it: entries keep their order. */
   private readonly appends = new Map<string, Promise<void>>();
   /** The ids of the transcripts that this store has loaded or written, least recently used first. */
-  private readonly known = new Set<string>();
+  private readonly knownIds = new Set<string>();
 
   constructor(options: FastpacaSessionStoreOptions = {}) {
     const { prefix = 'claude:', context = {} } = options;
@@ -168,9 +168,9 @@ export class FastpacaSessionStore {
     await asBegunWork(context, async () => {
       const settings = { ...this.config, metadata };
       // A new session may use the id of a purged one.
-      let continues = this.known.has(context.id) && !entries.some(beginsTranscript);
+      let continues = this.knownIds.has(context.id) && !entries.some(beginsTranscript);
       for (const batch of batches([...messages.values()].flatMap(split))) {
-        await this.store(context, batch, settings, continues);
+        await this.storeBatch(context, batch, settings, continues);
         this.noteKnown(context.id);
         continues = true;
       }
@@ -179,7 +179,7 @@ export class FastpacaSessionStore {
   }
 
   /** Stores a batch. The rest of a transcript creates its context after an expiry, but not after a purge. */
-  private async store(context: Context, batch: object[], settings: ContextConfig, continues: boolean): Promise<void> {
+  private async storeBatch(context: Context, batch: object[], settings: ContextConfig, continues: boolean): Promise<void> {
     if (continues) {
       const stored = await found(context.upsert(batch, { onSameId: 'skip' }));
       if (stored) return;
@@ -189,11 +189,11 @@ export class FastpacaSessionStore {
   }
 
   private noteKnown(id: string): void {
-    this.known.delete(id);
-    this.known.add(id);
-    if (this.known.size <= KNOWN_IDS_MAX) return;
-    const [oldest] = this.known;
-    this.known.delete(oldest);
+    this.knownIds.delete(id);
+    this.knownIds.add(id);
+    if (this.knownIds.size <= KNOWN_IDS_MAX) return;
+    const [oldest] = this.knownIds;
+    this.knownIds.delete(oldest);
   }
 
   private async summary(projectKey: string, session: ContextInfo): Promise<SessionSummaryEntry | undefined> {
