@@ -1,6 +1,9 @@
 // A message that is purged while a run holds it in its state.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import v8 from 'node:v8';
+import vm from 'node:vm';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, AIMessageChunk, HumanMessage, RemoveMessage, ToolMessage } from '@langchain/core/messages';
 import { Command, MessagesAnnotation, START, StateGraph, interrupt } from '@langchain/langgraph';
@@ -142,3 +145,51 @@ for (const [name, fields] of Object.entries(STEPS)) {
     }
   });
 }
+
+v8.setFlagsFromString('--expose-gc');
+const gc = vm.runInNewContext('gc');
+
+async function collectGarbage() {
+  await setImmediate(); // a weak reference keeps its target until the end of a task
+  gc();
+}
+
+test('a long-lived saver keeps no idle thread', async () => {
+  const saver = new FastpacaSaver({ client });
+  const graph = chatGraph(saver);
+  const threads = [];
+  for (let n = 0; n < 20; n++) {
+    const config = newThread();
+    await graph.invoke({ messages: 'secret' }, config);
+    await graph.getState(config);
+    threads.push(new WeakRef(saver.thread(config.configurable.thread_id, config)));
+  }
+  await collectGarbage();
+  // An open connection keeps the async context of the run that has opened it.
+  const kept = threads.filter(thread => thread.deref());
+  assert.ok(kept.length <= 2, `${kept.length} threads are kept`);
+});
+
+test('a run and an update notice a purge after a garbage collection', async t => {
+  const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
+  const purge = async id => {
+    await contextOf(saver, thread).purgeMessage(id);
+    await collectGarbage();
+  };
+  const graph = chatGraph(saver, async () => {
+    await purge('m1');
+    return { messages: new AIMessage('Yes.') };
+  });
+  const messages = [new HumanMessage({ id: 'm1', content: 'secret' }), new HumanMessage({ id: 'm2', content: 'task' })];
+  await graph.invoke({ messages }, { ...thread, durability: 'sync' });
+  assert.deepEqual(texts(await liveView(saver, thread)), ['task', 'Yes.']);
+
+  await collectGarbage();
+  const put = saver.put.bind(saver);
+  t.mock.method(saver, 'put', async (...args) => {
+    await purge('m2');
+    return put(...args);
+  });
+  await graph.updateState(thread, { messages: 'Edit' });
+  assert.deepEqual(texts(await liveView(saver, thread)), ['Yes.', 'Edit']);
+});
