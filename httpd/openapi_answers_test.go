@@ -61,6 +61,7 @@ func TestAnswersAreDocumented(t *testing.T) {
 		{"POST", "/v1/contexts/c/messages?import=true", `{"message":` + own + `}`, jsonHead, 201},
 		{"POST", "/v1/contexts/c/messages?import=true", `{"message":` + own + `}`, jsonHead, 409},
 		{"POST", "/v1/contexts/c/messages?import=true", `{"message":` + msg + `}`, jsonHead, 400},
+		{"POST", "/v1/contexts/new/messages?create=true&incarnation=true", `{"messages":[` + msg + `]}`, jsonHead, 201},
 		{"POST", "/v1/contexts/c/messages?import=perhaps", `{"message":` + own + `}`, jsonHead, 400},
 		{"GET", "/v1/contexts/c/messages", ``, nil, 200},
 		{"GET", "/v1/contexts/c/messages?from_seq=1&limit=1", ``, nil, 200},
@@ -212,7 +213,7 @@ func TestAnswersAreDocumented(t *testing.T) {
 	require.Equal(t, string(openapiJSON), body)
 	_, _, text := s.get(t, "/metrics", nil)
 	f := parseMetrics(t, text)
-	require.Equal(t, 11.0, f["fastpaca_messages_append_total"].samples[`fastpaca_messages_append_total{role="user",source="server"}`])
+	require.Equal(t, 12.0, f["fastpaca_messages_append_total"].samples[`fastpaca_messages_append_total{role="user",source="server"}`])
 	require.Contains(t, f["fastpaca_http_requests_total"].samples, `fastpaca_http_requests_total{route="/v1/contexts/{id}",code="201"}`)
 	require.Greater(t, f["fastpaca_http_sent_bytes_total"].samples["fastpaca_http_sent_bytes_total"], 1000.0)
 }

@@ -128,6 +128,9 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	if c.clauses.logOnly > 0 {
 		m.removeLogOnly(ctx, res)
 	}
+	if first == 1 { // the response may name the context that the request has created
+		ctx.View(&res.View)
+	}
 	m.remember(ctx, res)
 	return true
 }

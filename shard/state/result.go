@@ -92,8 +92,8 @@ type Result struct {
 	// FirstSeq and Count: an append's messages got the seqs FirstSeq .. FirstSeq+Count-1.
 	FirstSeq uint64
 	Count    int
-	// View is captured right after a PUT or PATCH was applied, for claims, and for deduplicated appends. Otherwise it
-	// is empty.
+	// View is captured right after a PUT or PATCH was applied, for claims, for deduplicated appends, and
+	// for the append of a context's first message. Otherwise it is empty.
 	View View
 }
 

@@ -47,9 +47,8 @@ func (v *View) AppendContext(dst []byte) []byte {
 	dst = strconv.AppendUint(dst, h.Archived, 10)
 	dst = append(dst, `,"used_tokens":`...)
 	dst = strconv.AppendUint(dst, e.Usage.Theirs(h.Used), 10)
-	dst = append(dst, `,"created_at":"`...)
-	dst = appendTime(dst, v.ctx.createdMs)
-	dst = append(dst, `","updated_at":"`...)
+	dst = v.AppendCreatedAt(dst)
+	dst = append(dst, `,"updated_at":"`...)
 	dst = appendTime(dst, h.UpdatedMs)
 	dst = append(dst, `","last_message_at":"`...)
 	dst = appendTime(dst, v.MessageMs())
@@ -171,5 +170,12 @@ func appendString(dst []byte, s string) []byte {
 			dst = append(dst, c)
 		}
 	}
+	return append(dst, '"')
+}
+
+// AppendCreatedAt appends the field "created_at", with a comma before it.
+func (v *View) AppendCreatedAt(dst []byte) []byte {
+	dst = append(dst, `,"created_at":"`...)
+	dst = appendTime(dst, v.ctx.createdMs)
 	return append(dst, '"')
 }

@@ -277,7 +277,7 @@ test("a saver gives up at once on another user's thread", async () => {
   await store.forOwner(BOB).getOrCreate(`langgraph:${id}`);
   let creations = 0;
   function send(url, init) {
-    if (url.includes('/create')) creations++;
+    if (/\/create|[?&]create=true/.test(url)) creations++;
     return fetch(url, init);
   }
   const saver = new FastpacaSaver({ client: createClient({ ...quiet, fetch: send }).forOwner(ANN) });

@@ -1,11 +1,14 @@
 // An exchange costs what is new in it, although each request has a saver of its own.
 import assert from 'node:assert/strict';
+import { AsyncResource } from 'node:async_hooks';
 import { test } from 'node:test';
 import { AIMessage, HumanMessage } from '@langchain/core/messages';
+import { FakeListChatModel } from '@langchain/core/utils/testing';
 import { Command, MemorySaver, interrupt } from '@langchain/langgraph';
+import { createAgent } from 'langchain';
 import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { baseUrl, chatGraph, client as admin, liveView, newThread, texts } from './rig.js';
+import { all, baseUrl, chatGraph, client as admin, liveView, newThread, texts } from './rig.js';
 
 /** Returns a client with a cache of its own, and the list of its requests. */
 function watched({ fetch: send = fetch, ...options } = {}) {
@@ -45,6 +48,22 @@ for (const durability of ['async', 'sync', 'exit']) {
     assert.deepEqual(await coldTexts(thread), ['q1', '1 messages', 'q2', '3 messages', 'q3', '5 messages']);
   });
 
+  test(`an exchange of createAgent takes at most 6 requests, also in a new chat: ${durability}`, async () => {
+    const { client, requests } = watched();
+    const thread = { ...newThread(), durability };
+    const model = new FakeListChatModel({ responses: ['Noted.'] });
+    for (let n = 1; n <= 3; n++) {
+      requests.length = 0;
+      const saver = new FastpacaSaver({ client: client.forOwner({ user: 'u7' }), budgetTokens: 5000, context: { ttlSeconds: 900 } });
+      await createAgent({ model, ...saver.agentOptions() }).invoke({ messages: `q${n}` }, thread);
+      assert.ok(requests.length <= 6, requests.join('\n'));
+      assert.equal(readsHistory(requests), false);
+    }
+    assert.deepEqual(await coldTexts(thread), ['q1', 'Noted.', 'q2', 'Noted.', 'q3', 'Noted.']);
+    const { token_budget, ttl_seconds, metadata } = await contextIn(admin, thread).info();
+    assert.deepEqual([token_budget, ttl_seconds, metadata], [5000, 900, { user: 'u7' }]);
+  });
+
   test(`the next saver finds the pending writes: ${durability}`, async () => {
     const { client } = watched();
     const thread = { ...newThread(), durability };
@@ -57,6 +76,24 @@ for (const durability of ['async', 'sync', 'exit']) {
     assert.deepEqual(texts((await graph().invoke(new Command({ resume: 'b' }), thread)).messages), ['q', 'a', 'b']);
   });
 }
+
+test("the cache grows with a thread's messages, not with the records of its replies", async () => {
+  const { client, requests } = watched();
+  const thread = newThread();
+  const sizes = [];
+  for (let n = 1; n <= 60; n++) {
+    await ask({ client }, thread, `q${n}`);
+    if (n % 20 === 0) sizes.push(heldBy(client).length);
+  }
+  const [first, second, third] = sizes;
+  assert.ok(third - second < 1.05 * (second - first), sizes.join());
+  assert.match(requests.findLast(request => request.includes('since=')), /since=[\w-]/, 'the window is read as a delta');
+
+  // The application's own reads still have the records.
+  const { messages } = await contextIn(client, thread).window();
+  const sentBy = ({ metadata }) => metadata.fastpaca_turn.sent.length;
+  assert.deepEqual([messages[1], messages.at(-1)].map(sentBy), [1, 119]);
+});
 
 test('a server that ignores log_only gets a rewrite, and causes no warning', async () => {
   const older = async (address, init) => {
@@ -72,6 +109,22 @@ test('a server that ignores log_only gets a rewrite, and causes no warning', asy
   for (const question of ['q1', 'q2']) await ask({ client }, thread, question);
   assert.deepEqual(texts(await liveView(new FastpacaSaver({ client }), thread)), ['q1', '1 messages', 'q2', '3 messages']);
   assert.deepEqual(warnings, []);
+});
+
+test('a run whose new thread another process has created first keeps its own checkpoints', async () => {
+  const thread = newThread();
+  let overtake = AsyncResource.bind(() => ask({ client: admin }, thread, 'first'));
+  const overtaken = async (url, init) => {
+    if (init.method === 'POST') {
+      await overtake();
+      overtake = () => {};
+    }
+    return fetch(url, init);
+  };
+  await ask({ client: watched({ fetch: overtaken }).client }, { ...thread, durability: 'sync' }, 'second');
+  assert.deepEqual(await coldTexts(thread), ['second', '1 messages']);
+  const history = await all(new FastpacaSaver({ client: admin }).list(thread));
+  assert.equal(history.filter(({ metadata }) => metadata.source === 'input').length, 2);
 });
 
 test('the writes of a task are stored although the checkpoint after them fails', async () => {

@@ -435,6 +435,13 @@ export interface components {
              * @constant
              */
             log_only?: true;
+            /** @description With incarnation=true, if the append has seq 1: that of the context. Absent during a rolling upgrade. */
+            incarnation?: string;
+            /**
+             * Format: date-time
+             * @description With the field incarnation: that of the context.
+             */
+            created_at?: string;
             window?: components["schemas"]["AppendedWindow"];
             /** @description With window=true: the append succeeded, but the window failed. */
             window_error?: components["schemas"]["Error"];
@@ -465,6 +472,13 @@ export interface components {
              * @constant
              */
             log_only?: true;
+            /** @description With incarnation=true, if the append has seq 1: that of the context. Absent during a rolling upgrade. */
+            incarnation?: string;
+            /**
+             * Format: date-time
+             * @description With the field incarnation: that of the context.
+             */
+            created_at?: string;
             window?: components["schemas"]["AppendedWindow"];
             /** @description With window=true: the append succeeded, but the window failed. */
             window_error?: components["schemas"]["Error"];

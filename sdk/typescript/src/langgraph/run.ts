@@ -13,6 +13,9 @@ import { FastpacaError } from '../errors.js';
 /** A symbol is copied with the config, but reaches neither JSON nor traces. */
 const RUN = Symbol('run of FastpacaSaver');
 
+/** No thread has this `created_at`. */
+const NEVER_CREATED = 'never';
+
 const THREAD_ERASED = 'the thread was deleted or has expired during this run, which stores nothing more; the next run starts with an empty thread';
 
 /** The thread that a run has seen no longer exists. Another attempt cannot succeed. */
@@ -37,6 +40,11 @@ export class Run {
   /** Ties the run to the first thread that it sees. */
   noteThread(createdAt: string | undefined): void {
     this.createdAt ??= createdAt;
+  }
+
+  /** Ties the run to a thread that was erased before the run could read it. */
+  noteErased(): void {
+    this.createdAt = NEVER_CREATED;
   }
 
   /** `createdAt` is that of the thread which has the id now, if any. */

@@ -44,6 +44,11 @@ export class SharedThread {
     return undefined;
   }
 
+  /** Is `match` for a thread that an append has just created, and that therefore has no copy. */
+  begin(created: object): void {
+    this.incarnation = incarnationOf(created);
+  }
+
   store(copy: ThreadCopy): void {
     const { slot, incarnation } = this;
     if (!slot || !incarnation) return;

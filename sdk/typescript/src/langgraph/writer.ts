@@ -71,7 +71,7 @@ export class CheckpointWriter {
     const { namespace, parent } = this.place;
     const { checkpoint, parts, conversation } = prepared;
     let stored: CheckpointRecord | undefined;
-    await thread.write(settings, async () => {
+    const build = async (): Promise<void> => {
       const latest = await this.latest();
       // A child is newer than its parent, whatever the clocks that made their ids say.
       const older = latest !== undefined && latest.checkpoint !== parent && checkpoint.id < latest.checkpoint;
@@ -85,7 +85,9 @@ export class CheckpointWriter {
       // A thread that is copied from another saver arrives newest first. Its last record must still
       // be the latest checkpoint.
       if (older) this.add({ ...latest, unordered: true });
-    });
+    };
+    // The first checkpoint of a run has its input in another channel.
+    await thread.write(settings, build, { onlyRecords: !conversation?.length });
     return stored!;
   }
 
