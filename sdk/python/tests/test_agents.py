@@ -129,6 +129,25 @@ class Agents(unittest.IsolatedAsyncioTestCase):
                     self.assertEqual([fact for item in items for fact in facts_of(item)], FACTS)
                     self.assertEqual(facts_of(await session.pop_item()), FACTS[-1:])
 
+    async def test_a_token_that_may_only_view_gets_the_text_of_each_format(self):
+        thoughts = {
+            "gemini": {"role": "model", "parts": [{"text": "Hm.", "thought": True}]},
+            "ai-sdk": {"role": "assistant", "parts": [{"type": "reasoning", "text": "Hm."}]},
+        }
+        for name, messages in CHATS.items():
+            if name == "responses":  # the SDK's own format needs no conversion
+                continue
+            with self.subTest(format=name):
+                chat = self.client.context(uuid.uuid4())
+                await chat.append_all(messages, create=True)
+                if name in thoughts:
+                    await chat.append(thoughts[name])
+                token = await self.client.create_token([chat.id], scopes=["view"])
+                async with AsyncClient(URLS, api_key=token["token"]) as viewer:
+                    items = await FastpacaSession(chat.id, viewer).get_items(100)
+                facts = [fact for item in items for fact in facts_of(item)]
+                self.assertEqual(facts, [FACTS[0], FACTS[-1]])
+
     async def test_records_what_the_model_saw(self):
         session = FastpacaSession(str(uuid.uuid4()), self.client, budget_tokens=100_000)
         await session.context.append_all(CHATS["anthropic"], create=True)

@@ -16,6 +16,14 @@ from .types import Message
 Source = Callable[[], Awaitable[Sequence[Mapping[str, Any]]]]
 
 _SYSTEM = ("system", "developer")
+#: The roles of questions and replies, by their role or type in any format.
+_SPEAKERS = {
+    "user": "user",
+    "user_input": "user",
+    "assistant": "assistant",
+    "model": "assistant",
+    "model_output": "assistant",
+}
 
 
 class SourceCache:
@@ -51,15 +59,20 @@ async def convert_foreign(
     if all(map(is_ready, stored)):
         return [[message] for message in stored]
     needs_server = any(not is_ready(one) and one.get("role") not in _SYSTEM for one in stored)
-    converted = _by_seq(await source()) if needs_server else {}
+    pages = await source() if needs_server else []
+    # The server ignores the format for a token that may only view.
+    is_converted = all("seqs" in page for page in pages)
+    converted = _by_seq(pages) if is_converted else {}
     result: list[list[Message]] = []
     for message in stored:
         if is_ready(message):
             result.append([message])
         elif message.get("role") in _SYSTEM:  # a format may join these, also with ready ones
             result.append([{"role": message["role"], "content": _text(message)}])
-        else:
+        elif is_converted:
             result.append(converted.pop(message.get("seq", 0), []))  # a summary's share the 0
+        else:
+            result.append(_as_text(message))
     return result
 
 
@@ -72,9 +85,22 @@ def _by_seq(pages: Sequence[Mapping[str, Any]]) -> dict[int, list[Message]]:
     return converted
 
 
+def _as_text(message: Message) -> list[Message]:
+    """Returns the text of a question or a reply. Calls and results have none."""
+    role = _SPEAKERS.get(str(message.get("role") or message.get("type")))
+    text = _text(message)
+    return [{"role": role, "content": text}] if role and text else []
+
+
 def _text(message: Message) -> str:
     content = message.get("parts") or message.get("content") or ""
     if not isinstance(content, list):
         return str(content)
-    texts = (part.get("text") for part in content if isinstance(part, dict))
+    parts = (part for part in content if isinstance(part, dict) and not _is_reasoning(part))
+    texts = (part.get("text") for part in parts)
     return "\n\n".join(text for text in texts if isinstance(text, str))
+
+
+def _is_reasoning(part: Mapping[str, Any]) -> bool:
+    """Recognizes the parts in which the AI SDK and Gemini have their reasoning as `text`."""
+    return part.get("type") == "reasoning" or bool(part.get("thought"))
