@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import hashlib
-import marshal
 from collections.abc import Container, Mapping
 from importlib import import_module
 from typing import Any, NamedTuple
 
+from ._fingerprints import fingerprint
 from ._fit import Kind
 from ._json import plain
 from .types import Message, Window
@@ -65,8 +65,7 @@ def fields_of(item: Any) -> Mapping[str, Any]:
 def key_of(item: Any) -> bytes:
     """Names an item by its content."""
     fields = _in_order(fields_of(item), _UNSTABLE_FIELDS)
-    # Version 2 is the last one whose output does not depend on which objects are shared.
-    return hashlib.sha256(marshal.dumps(fields, 2)).digest()
+    return hashlib.sha256(fingerprint(fields)).digest()
 
 
 def _in_order(fields: Mapping[Any, Any], omitted: Container[str] = ()) -> dict[str, object]:

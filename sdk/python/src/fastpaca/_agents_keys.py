@@ -3,27 +3,23 @@
 from __future__ import annotations
 
 import hashlib
-import marshal
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ._agents_items import key_of
 from ._context import AsyncContext
+from ._fingerprints import joined_fingerprints
 from ._transport import Transport
 
 #: The place of the keys among the windows of their conversation. No format has this name.
 SLOT = "agents keys"
 
-#: The last version of marshal whose output does not depend on which objects are shared. So a list
-#: is a header and the encodings of its elements.
-_MARSHAL_VERSION = 2
-_LIST_HEADER_BYTES = len(marshal.dumps([], _MARSHAL_VERSION))
 #: What a key takes in memory.
 _KEY_BYTES = 80
 
 
 class _Known(NamedTuple):
-    """The keys of a list, and the size and digest of its encoding. It has no text."""
+    """The keys of a list, and the size and digest of its fingerprints. It has no text."""
 
     keys: tuple[bytes, ...] = ()
     size: int = 0
@@ -52,10 +48,10 @@ class ItemKeys:
 
     def of(self, items: Sequence[Any]) -> Sequence[bytes]:
         """Returns `key_of` of each item. Items may have been changed in place."""
-        try:
-            encoded = memoryview(marshal.dumps(list(items), _MARSHAL_VERSION))[_LIST_HEADER_BYTES:]
-        except ValueError:  # an item holds an instance of a class
+        fingerprints = joined_fingerprints(list(items))
+        if fingerprints is None:
             return [*map(key_of, items)]
+        encoded = memoryview(fingerprints)
         known = self._known
         hasher = hashlib.sha256(encoded[: known.size])
         kept = known.keys if hasher.digest() == known.digest else ()

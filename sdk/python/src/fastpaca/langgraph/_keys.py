@@ -6,7 +6,6 @@ Identity would not do, because nodes often change a message in place and return 
 from __future__ import annotations
 
 import hashlib
-import marshal
 from collections.abc import Sequence
 from operator import attrgetter
 from typing import NamedTuple
@@ -15,13 +14,10 @@ from langchain_core.messages import BaseMessage
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
+from .._fingerprints import fingerprint, joined_fingerprints
+
 #: A shorter list, such as a node's update, does not displace the conversation from a memo.
 MEMO_MIN = 16
-
-#: marshal is the fastest exact encoding. This is its last version whose output does not depend on
-#: which objects are shared, so a list is a header and the encodings of its elements.
-_MARSHAL_VERSION = 2
-_LIST_HEADER_BYTES = len(marshal.dumps([], _MARSHAL_VERSION))
 
 _DEFAULT_SERDE = JsonPlusSerializer()
 
@@ -35,7 +31,7 @@ def fingerprint_of(serde: SerializerProtocol, message: BaseMessage) -> bytes:
     """Returns an exact encoding of the fields."""
     extra = message.model_extra
     try:
-        return marshal.dumps((vars(message), extra) if extra else vars(message), _MARSHAL_VERSION)
+        return fingerprint((vars(message), extra) if extra else vars(message))
     except ValueError:  # a field holds an instance of a class
         pass
     try:
@@ -44,9 +40,9 @@ def fingerprint_of(serde: SerializerProtocol, message: BaseMessage) -> bytes:
         return serde.dumps_typed(message)[1]
 
 
-def _digest(kind: type, fingerprint: bytes) -> bytes:
+def _digest(kind: type, fields: bytes) -> bytes:
     name = f"{kind.__module__} {kind.__qualname__} ".encode()
-    return hashlib.blake2b(name + fingerprint, digest_size=16).digest()
+    return hashlib.blake2b(name + fields, digest_size=16).digest()
 
 
 class _Known(NamedTuple):
@@ -102,7 +98,4 @@ def _joined_fingerprints(messages: Sequence[BaseMessage]) -> bytes | None:
     """Returns None for a list that a memo does not hold."""
     if len(messages) < MEMO_MIN or any(map(attrgetter("__pydantic_extra__"), messages)):
         return None
-    try:
-        return marshal.dumps([*map(vars, messages)], _MARSHAL_VERSION)[_LIST_HEADER_BYTES:]
-    except ValueError:
-        return None
+    return joined_fingerprints([*map(vars, messages)])
