@@ -181,20 +181,26 @@ class SharedRequests(Case):
 
     @writes_first()
     def test_an_agent_takes_five_requests_and_six_in_a_new_thread(self) -> None:
-        self.config = new_thread()
-        for expected in (6, 5, 5):
-            saver = FastpacaSaver(self.client)
-            graph = chat_graph(saver, lambda all, s=saver: AIMessage(f"{len(s.window(all))}"))
-            with sent() as requests:
-                graph.invoke({"messages": ["Hi"]}, self.config)
-            self.assertEqual(len(requests), expected)
+        for durability in ("async", "sync"):
+            config = new_thread()
+            for expected in (6, 5, 5):
+                saver = FastpacaSaver(self.client)
+                graph = chat_graph(saver, lambda all, s=saver: AIMessage(f"{len(s.window(all))}"))
+                with sent() as requests:
+                    graph.invoke({"messages": ["Hi"]}, config, durability=durability)
+                self.assertEqual(len(requests), expected, durability)
 
-    def test_with_sync_durability_each_call_is_one_request(self) -> None:
-        graph, config = chat_graph(FastpacaSaver(self.client)), new_thread()
-        for expected in (7, 6):
-            with sent() as requests:
-                graph.invoke({"messages": ["Hi"]}, config, durability="sync")
-            self.assertEqual(len(requests), expected)
+    @writes_first()
+    def test_with_sync_durability_a_step_is_stored_before_the_next_begins(self) -> None:
+        def reply(_: list[Any]) -> AIMessage:
+            latest = self.read(self.cold)
+            writes = self.read(self.cold, latest.parent_config).pending_writes
+            self.assertEqual(latest.checkpoint["channel_values"]["messages"][-1].content, "Next")
+            self.assertIn("Next", repr(writes))
+            return AIMessage("Yes.")
+
+        graph = chat_graph(FastpacaSaver(self.client), reply)
+        graph.invoke({"messages": ["Next"]}, self.config, durability="sync")
 
     def test_tasks_of_one_step(self) -> None:
         with sent() as requests:
@@ -234,7 +240,8 @@ class SharedRequests(Case):
         self.write("c", "notes", [HumanMessage(f"{n}") for n in range(9)]).result(30)
         self.write("d", "notes", 1, config=self.parent).result(30)
         self.write("e", "notes", 1, config={**self.in_run, "max_concurrency": 1}).result(30)
-        self.assertEqual(self.stored_tasks(), [*"abcde"])
+        self.write("f", "__return__", 1).result(30)
+        self.assertEqual(self.stored_tasks(), [*"abcdef"])
 
     def test_the_checkpoint_fails(self) -> None:
         call = Transport.call

@@ -24,14 +24,16 @@ from ._values import Captured
 WAIT_MAX = 0.05
 #: Writes with more characters do not wait. A request that is too large would fail for both calls.
 SHARED_SIZE_MAX = 32_768
+#: The channel for the result of a `@task`. Its entrypoint goes on without a checkpoint.
+_TASK_RESULT = "__return__"
 
 
 def allows_waiting(config: RunnableConfig) -> bool:
     """Reports whether the settings of a run let its writes wait."""
-    # With "sync" a write is due at once, and with "exit" no checkpoint follows it.
+    # With "exit" no checkpoint follows a write. With "sync" LangGraph awaits only the checkpoint.
     durability = config.get("configurable", {}).get("__pregel_durability", "async")
     # With a limit, the call that writes would wait for may itself wait for their place.
-    return durability == "async" and not config.get("max_concurrency")
+    return durability != "exit" and not config.get("max_concurrency")
 
 
 class Step(NamedTuple):
@@ -64,6 +66,8 @@ class TaskWrites:
         size = 0
         for channel, value in self.values:
             if channel in WRITES_IDX_MAP:  # such as an error or an interrupt, which end the run
+                return False
+            if channel == _TASK_RESULT:
                 return False
             if any(key not in stored_keys for one in value.lists.values() for key, _ in one):
                 return False  # new messages outside the value, which may have any size
