@@ -1,7 +1,9 @@
 """A message that is purged while a LangGraph run holds it in its state."""
 
+import gc
 import itertools
 import unittest
+from unittest import mock
 
 from graphs import Model, chat_graph, new_thread
 from langchain.agents import create_agent
@@ -13,7 +15,7 @@ from langgraph.types import Command, interrupt
 from stage import URLS
 
 from fastpaca import Client
-from fastpaca.langgraph import FastpacaSaver
+from fastpaca.langgraph import FastpacaSaver, _saver
 
 
 class Worker(Model):
@@ -71,6 +73,21 @@ class Purge(unittest.TestCase):
         )
         state = FastpacaSaver(self.client).get(config)["channel_values"]["messages"]
         self.assertEqual([one.content for one in state], rest)
+
+    def test_other_threads_do_not_displace_that_of_a_run(self):
+        config = new_thread()
+
+        def purge(_):
+            self.chat_of(config).purge_message("m1")
+            self.saver.get_tuple(new_thread())
+            gc.collect()
+            return AIMessage("Yes.")
+
+        messages = [HumanMessage("secret", id="m1"), HumanMessage("task")]
+        with mock.patch.object(_saver, "THREADS_KEPT", 1):
+            chat_graph(self.saver, purge).invoke({"messages": messages}, config, durability="sync")
+        live = [one["content"] for one in self.chat_of(config).messages(live=True)]
+        self.assertEqual(live, ["task", "Yes."])
 
     def test_its_id_and_its_text_can_each_be_used_again(self):
         config, graph = new_thread(), chat_graph(self.saver)

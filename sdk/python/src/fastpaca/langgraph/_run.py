@@ -53,6 +53,9 @@ class Run:
         #: By namespace, the newest checkpoint whose successor it has stored, or has tried to.
         self.continued: dict[str, str] = {}
         self.memo = KeyMemo()
+        #: Keeps the saver's state of the thread alive, however many other threads it serves
+        #: meanwhile. Only that state can tell which of the run's messages were purged.
+        self.thread: object = None
 
     def note_thread(self, created_at: str | None) -> None:
         """Ties the run to the first thread that it sees."""
