@@ -1,12 +1,14 @@
 """A saver that all users share, with functions for the owner and for the settings."""
 
+import asyncio
 import unittest
 import uuid
 from collections.abc import Callable
 from typing import Any
 from unittest import mock
 
-from graphs import chat_graph
+from graphs import Model, chat_graph, stock
+from langchain.agents import create_agent
 from langchain_core.messages import HumanMessage
 from langgraph.checkpoint.base import empty_checkpoint
 from stage import URLS
@@ -53,6 +55,27 @@ class Owners(unittest.TestCase):
         self.assertIsNotNone(own[1]())
         for call in own:
             call()
+
+    def test_all_users_share_an_agent(self) -> None:
+        model, users = Model(prompts=[]), [str(uuid.uuid4()) for _ in range(4)]
+        agent = create_agent(model, [stock], **self.saver(owner=owner_of).agent_options())
+
+        def ask(user: str, id: str) -> Any:
+            config = {"configurable": {"thread_id": id, "user": user}}
+            return agent.ainvoke({"messages": [user]}, config)
+
+        async def ask_all() -> None:
+            for _ in range(2):
+                await asyncio.gather(*(ask(user, id=user) for user in users))
+
+        asyncio.run(ask_all())
+        self.assertEqual(len(model.prompts), 4 * len(users))
+        with self.assertRaisesRegex(FastpacaError, "context_not_found"):
+            asyncio.run(ask(users[0], id=users[1]))
+        with self.assertRaises(KeyError):
+            agent.invoke({"messages": ["Hi"]}, {"configurable": {"thread_id": users[0]}})
+        for prompt in model.prompts:
+            self.assertEqual(len({one.content for one in prompt if one.type == "human"}), 1)
 
     def test_another_user_gets_the_id_during_a_run(self) -> None:
         saver, id = self.saver(owner=owner_of), str(uuid.uuid4())

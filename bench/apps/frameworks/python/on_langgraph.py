@@ -1,5 +1,6 @@
 """LangChain's agent, with the official Postgres saver or with ours."""
 
+import functools
 from typing import Any
 
 from fastpaca import Client
@@ -55,25 +56,33 @@ def postgres_options(url: str, script: Script) -> dict[str, Any]:
     return {"checkpointer": saver, "middleware": [trim]}
 
 
+def owner_of(config: Any) -> dict[str, str]:
+    return {"user": config["configurable"]["user"]}
+
+
 def connect(store: str, address: str, script: Script) -> Ask:
     @tool
     def read_page(page: int) -> str:
         """Returns a page of the manual."""
         return script.exchange.outputs[page]
 
-    def invoke(agent: Any, chat: str, question: str) -> object:
-        return agent.invoke({"messages": [question]}, {"configurable": {"thread_id": chat}})
-
     model = scripted_model(script)
     if store == "postgres":
-        shared = create_agent(model, [read_page], **postgres_options(address, script))
-        return lambda chat, question: invoke(shared, chat, question)
+        agent = create_agent(model, [read_page], **postgres_options(address, script))
+        return lambda chat, question: agent.invoke(
+            {"messages": [question]}, {"configurable": {"thread_id": chat}}
+        )
 
     client = Client(f"http://{address}")
 
+    @functools.cache  # the budget comes with the first scene
+    def shared_agent(budget: int) -> Any:
+        # As in the guide, all users share the saver and the agent.
+        saver = FastpacaSaver(client, owner=owner_of, budget_tokens=budget)
+        return create_agent(model, [read_page], **saver.agent_options())
+
     def ask(chat: str, question: str) -> object:
-        # As in the guide, each request has its own saver and agent.
-        saver = FastpacaSaver(client.for_owner(OWNER), budget_tokens=script.budget)
-        return invoke(create_agent(model, [read_page], **saver.agent_options()), chat, question)
+        config = {"configurable": {"thread_id": chat, **OWNER}}
+        return shared_agent(script.budget).invoke({"messages": [question]}, config)
 
     return ask
