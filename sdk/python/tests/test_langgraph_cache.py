@@ -26,6 +26,7 @@ from fastpaca._blocking import Blocking
 from fastpaca._request import Request
 from fastpaca._transport import Transport
 from fastpaca.langgraph import FastpacaSaver, _keys, _reader, _writes
+from fastpaca.langgraph._run import run_of
 
 
 @contextlib.contextmanager
@@ -216,6 +217,40 @@ class SharedRequests(Case):
             self.write("a", "notes", 1).result(30)
         self.assertEqual(self.stored_tasks(), ["a"])
         self.write("b", "notes", 1).result(30)  # the run waits no more
+
+    @contextlib.contextmanager
+    def slow_request(self) -> Iterator[None]:
+        """Keeps the thread busy for longer than the writes in the block wait."""
+        thread = self.saver._thread(self.thread_id, self.config)
+        with thread.locked(None), mock.patch.object(_writes, "WAIT_MAX", 0):
+            yield
+            time.sleep(0.1)
+
+    def test_writes_outwait_a_slow_request_for_their_own_checkpoint(self) -> None:
+        self.in_run["configurable"]["checkpoint_id"] = empty_checkpoint()["id"]
+        with sent() as requests:
+            with self.slow_request():
+                write = self.waiting_write("a")
+            time.sleep(0.1)
+            self.put()
+            write.result(30)
+        self.assertEqual(sum("log_only" in one.path for one in requests), 1)
+
+    def test_a_run_goes_on_waiting_after_a_checkpoint_that_was_only_late(self) -> None:
+        calls, write = [], self.saver._write
+
+        def after_the_checkpoint(*args: Any, **options: Any) -> Any:
+            if not calls:  # the writes have timed out, and the checkpoint gets the lock first
+                calls.append(args)
+                self.put()
+            return write(*args, **options)
+
+        with (
+            mock.patch.object(_writes, "WAIT_MAX", 0),
+            mock.patch.object(self.saver, "_write", after_the_checkpoint),
+        ):
+            self.write("a", "notes", 1).result(30)
+        self.assertTrue(run_of(self.in_run, self.id).writes_may_wait)
 
     def test_the_checkpoint_overtakes_the_writes(self) -> None:
         self.put()

@@ -88,6 +88,19 @@ def add_writes(writes: Sequence[TaskWrites], batch: Batch) -> None:
         batch.record(["writes", namespace, checkpoint], parts, task=one.task, path=one.path)
 
 
+def _wait_until_stored(writes: TaskWrites, in_flight: threading.Lock | None) -> bool:
+    """Reports whether another call has stored the writes in time."""
+    if writes.stored.wait(WAIT_MAX):
+        return True
+    if in_flight is None:
+        return False
+    # LangGraph saves one checkpoint at a time, so the next one comes only after that request. A
+    # slow store would otherwise get more requests than a fast one.
+    with in_flight:
+        pass
+    return writes.stored.wait(WAIT_MAX)
+
+
 class WaitingWrites:
     """The writes to one thread that wait for a request. Any number of threads may use it."""
 
@@ -96,8 +109,11 @@ class WaitingWrites:
         self._writes: list[TaskWrites] = []
 
     @contextmanager
-    def offer(self, writes: TaskWrites) -> Iterator[None]:
-        """Waits for another call to store the writes. That may also happen during the block."""
+    def offer(self, writes: TaskWrites, in_flight: threading.Lock | None) -> Iterator[None]:
+        """Waits for another call to store the writes. That may also happen during the block.
+
+        `in_flight` is the thread's lock, if the step's own checkpoint is not stored yet.
+        """
         with self._lock:
             # Waiting calls occupy the pool that runs the tasks, so only one of a step waits.
             is_first = all(one.step != writes.step for one in self._writes)
@@ -105,12 +121,12 @@ class WaitingWrites:
             waits = is_first and not writes.step.is_over()
             self._writes.append(writes)
         try:
-            has_timed_out = waits and not writes.stored.wait(WAIT_MAX)
-            if has_timed_out and writes.step.run:
+            has_timed_out = waits and not _wait_until_stored(writes, in_flight)
+            yield
+            if has_timed_out and writes.step.run and not writes.step.is_over():
                 # LangGraph may hold the checkpoint back until the writes are stored, as it does
                 # for a delta channel. Then every step would be delayed.
                 writes.step.run.writes_may_wait = False
-            yield
         finally:
             with self._lock:
                 self._writes.remove(writes)
