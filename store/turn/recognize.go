@@ -72,40 +72,52 @@ func (m *matcher) countSame() (same int) {
 	return same
 }
 
+// answerEnd is the last message of a stored answer, with the texts that lead to it.
+type answerEnd struct {
+	final          entry
+	shown, written words // as they are now, and as they were before an edit through the API
+}
+
 // finalReplies returns the last message of each stored answer, by the texts that end with it. They may
 // begin at any step, and are also listed as they were before an edit through the API.
 func (m *matcher) finalReplies() map[words]entry {
 	finals := map[words]entry{}
-	var final entry
-	var shown, written words
+	var ends []answerEnd // one or two that the current entry leads to; none if a tool result ends its answer
 	for j := 0; m.stored.has(j); j++ {
 		e := m.stored.list[j]
 		if !e.reply {
 			if e.asks() {
-				final = entry{}
+				ends = ends[:0]
 			}
 			continue
 		}
 		// A final reply has a call if the provider has run that itself.
 		isLast := j == 0 || m.stored.list[j-1].asks()
-		precedesNote := !final.IsBlank() && !final.recorded && m.isGenerated(j)
-		endsAnswer := isLast || !e.step && (precedesNote || m.mayPrecedePurgedInput(j))
-		if endsAnswer {
-			final, shown, written = e, words{}, words{}
+		precedesReply := len(ends) > 0 && !e.step && m.isGenerated(j)
+		precedesNote := precedesReply && !ends[0].final.recorded
+		switch {
+		case isLast || precedesNote || !e.step && m.mayPrecedePurgedInput(j):
+			ends = append(ends[:0], answerEnd{final: e})
+		case precedesReply:
+			// A client joins the later reply if that continues this one, but not if it is a draft.
+			ends = append(ends[:1], answerEnd{final: e})
 		}
-		if final.IsBlank() { // the answer ends with a tool result
+		if len(ends) == 0 {
 			continue
 		}
 		former, _ := m.log.Former(e.at)
 		if former.IsBlank() {
 			former = e.Print
 		}
-		shown = e.said().before(shown)
-		written = former.said().before(written)
-		// A single text with other white space is the client's edit.
-		isSingleText := endsAnswer && !e.step
-		if !isSingleText && shown.letters > 0 && written.letters > 0 {
-			finals[shown], finals[written] = final, final
+		for i := range ends {
+			end := &ends[i]
+			end.shown = e.said().before(end.shown)
+			end.written = former.said().before(end.written)
+			// A single text with other white space is the client's edit.
+			isSingleText := end.final.at == e.at && !e.step
+			if !isSingleText && end.shown.letters > 0 && end.written.letters > 0 {
+				finals[end.shown], finals[end.written] = end.final, end.final
+			}
 		}
 	}
 	return finals
