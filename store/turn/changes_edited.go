@@ -19,7 +19,9 @@ func (d *differ) findEdits(s interval) (edits []change, rest interval) {
 	sameKind := func(e entry, i int) bool { return e.reply == s.stored[i].reply }
 	// A summary and its acknowledgement may replace the first exchange, but no summary is a single question.
 	mayBeSummary := opensRequest && len(s.sent) > 1
-	isOneForOne := !mayBeSummary && slices.EqualFunc(s.sent, dialogue, sameKind)
+	// Once the back end has deleted the reply of a summarized exchange, its summary looks like a correction.
+	wasSummary := len(s.sent) == 1 && d.formerSummary == Summary{Hash: s.sent[0].hash, Through: s.newer.stored.at - 1}
+	isOneForOne := !mayBeSummary && !wasSummary && slices.EqualFunc(s.sent, dialogue, sameKind)
 
 	// replaces adds the edit if e stands for the stored message i. Beside a deletion, only its text shows that.
 	replaces := func(e entry, i int) bool {

@@ -17,6 +17,7 @@ type plainTurns struct{ inspector }
 func (plainTurns) writerOf(uint64) writer                { return gatewayWriter }
 func (plainTurns) hasOnlyFiles(uint64) bool              { return false }
 func (plainTurns) hasWaited() bool                       { return false }
+func (plainTurns) knownSummary() Summary                 { return Summary{} }
 func (plainTurns) lastHiding(_, _ uint64) (uint64, bool) { return 0, false }
 
 // The gap after a pinned head grows with the chat, and each turn reads it.
