@@ -27,7 +27,6 @@ const (
 	showedAgain                               // the user has brought a hidden message back
 	overlapped                                // a request has waited for a turn that it does not have
 	leftOpen                                  // a request has waited for a turn whose reply it has a part of
-	switchedTabs                              // the user has returned to a tab with another branch
 )
 
 func (o *oracle) met(s situation) bool { return o.situations&s != 0 }
@@ -374,18 +373,6 @@ var causes = []cause{
 		applies: func(c *chat) bool {
 			isOther := func(e exchange) bool { return e.question != yes && !c.purged[e.question] }
 			return c.has(sendsOnlyNew) && len(c.tab) > 1 && !slices.ContainsFunc(c.tab, isOther)
-		},
-	},
-	{
-		name: "branch-after-gap", checks: []check{unread, lost},
-		why:     "Ambiguous: with full, a hidden branch that begins after a dropped reply may also be an exchange that the back end has deleted.",
-		applies: func(c *chat) bool { return c.mode == full && c.met(switchedTabs) && c.omitsSteps() },
-	},
-	{
-		name: "tail-as-branch", checks: []check{lost},
-		why: "Ambiguous: with full, a tail without a known reply may also be another first question. A joined reply is unknown if a draft follows it.",
-		applies: func(c *chat) bool {
-			return c.mode == full && c.has(sendsLastTurns) && c.has(joinsSteps) && c.met(instructedDraft)
 		},
 	},
 	{

@@ -95,7 +95,6 @@ func (c *chat) switchTabs() {
 		return
 	}
 	c.log("the user switches tabs")
-	c.situations |= switchedTabs
 	shared := 0
 	for shared < min(len(c.tab), len(c.otherTab)) && c.tab[shared].reply == c.otherTab[shared].reply {
 		shared++
