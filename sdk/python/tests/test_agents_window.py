@@ -431,6 +431,32 @@ class Window(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(await self.session.get_items(), [GO])
         self.assertEqual((await self.chat.info())["token_budget"], 1000)
 
+    async def test_an_approval_does_not_store_a_purged_chat_again(self):
+        for options_of in (FastpacaSession.run_options, lambda session: {"session": session}):
+            agent = self.agent(1)
+            agent.tools[0].needs_approval = True
+            paused = await Runner.run(agent, "go", **self.session.run_options())
+            state = paused.to_state()
+            state.approve(paused.interruptions[0])
+            await self.chat.purge()
+            options = options_of(self.session_of("u7", self.chat.id))
+            with self.assertRaisesRegex(FastpacaError, "context_purged"):
+                await Runner.run(agent, state, **options)
+            with self.assertRaisesRegex(FastpacaError, "context_not_found"):
+                await self.chat.info()
+
+    async def test_a_result_creates_a_purged_id_in_a_first_question_but_not_in_a_resumed_run(self):
+        call = {"type": "function_call", "call_id": "c", "name": "read", "arguments": "{}"}
+        result = {"type": "function_call_output", "call_id": "c", "output": "OK"}
+        input = [GO, call, result]
+        await self.session.add_items(OPENING)
+        await self.chat.purge()
+        resumed = self.session_of("u7", self.chat.id)
+        with self.assertRaisesRegex(FastpacaError, "context_purged"):
+            await resumed.window_filter(SimpleNamespace(model_data=ModelInputData(input, None)))
+        await Runner.run(self.agent(0), input, **self.session.run_options())
+        self.assertRegex(outline(await self.session.get_items()), "^go call OK ")
+
     async def test_owner(self):
         await self.session.add_items(OPENING)
         other = self.session_of("u8", self.chat.id)
