@@ -15,7 +15,7 @@ from stage import URLS
 
 from fastpaca import Client, FastpacaError
 from fastpaca._transport import Transport
-from fastpaca.langgraph import FastpacaSaver, _saver
+from fastpaca.langgraph import FastpacaSaver
 
 ERASED = "deleted or has expired during this run"
 
@@ -123,8 +123,7 @@ class Erased(unittest.TestCase):
             self.saver.get_tuple(new_thread())
 
         self.ask("SECRET")
-        with mock.patch.object(_saver, "THREADS_KEPT", 0):
-            self.fail_run(purge_and_read)
+        self.fail_run(purge_and_read)
         self.assert_missing()
 
     def test_asyncio(self):

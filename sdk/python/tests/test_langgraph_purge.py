@@ -2,6 +2,7 @@
 
 import gc
 import itertools
+import pickle
 import unittest
 from unittest import mock
 
@@ -15,7 +16,7 @@ from langgraph.types import Command, interrupt
 from stage import URLS
 
 from fastpaca import Client
-from fastpaca.langgraph import FastpacaSaver, _saver
+from fastpaca.langgraph import FastpacaSaver
 
 
 class Worker(Model):
@@ -84,10 +85,38 @@ class Purge(unittest.TestCase):
             return AIMessage("Yes.")
 
         messages = [HumanMessage("secret", id="m1"), HumanMessage("task")]
-        with mock.patch.object(_saver, "THREADS_KEPT", 1):
-            chat_graph(self.saver, purge).invoke({"messages": messages}, config, durability="sync")
+        chat_graph(self.saver, purge).invoke({"messages": messages}, config, durability="sync")
         live = [one["content"] for one in self.chat_of(config).messages(live=True)]
         self.assertEqual(live, ["task", "Yes."])
+
+    def test_a_long_lived_saver_keeps_no_idle_thread(self):
+        config, graph = new_thread(), chat_graph(self.saver)
+        graph.invoke({"messages": ["secret"]}, config)
+        state = graph.get_state(config)
+        gc.collect()
+        self.assertEqual(len(state.values["messages"]), 2)
+        self.assertEqual(list(self.saver._threads.values()), [])
+
+    def test_an_update_does_not_store_it_again(self):
+        config, graph = new_thread(), chat_graph(self.saver)
+        graph.invoke({"messages": [HumanMessage("secret", id="m1")]}, config)
+        put = self.saver.put
+
+        def put_late(*args):
+            self.chat_of(config).purge_message("m1")
+            gc.collect()
+            return put(*args)
+
+        with mock.patch.object(self.saver, "put", put_late):
+            graph.update_state(config, {"messages": ["Edit"]})
+        live = [one["content"] for one in self.chat_of(config).messages(live=True)]
+        self.assertEqual(live, ["Yes.", "Edit"])
+
+    def test_a_checkpoint_can_be_pickled(self):
+        config = new_thread()
+        chat_graph(self.saver).invoke({"messages": ["Hi"]}, config)
+        found = self.saver.get_tuple(config)
+        self.assertEqual(pickle.loads(pickle.dumps(found)), found)
 
     def test_its_id_and_its_text_can_each_be_used_again(self):
         config, graph = new_thread(), chat_graph(self.saver)
