@@ -70,6 +70,37 @@ func encodeOwner(owner map[string]any, earlier string) (string, error) {
 	return header.String(), err
 }
 
+// rejectTransfer fails if metadata has another value for an owner's field that Get or GetOrCreate has
+// added. The server would overrule that value, so the transfer would succeed without any effect.
+func (c *Conversation) rejectTransfer(metadata ...any) error {
+	owned := c.owned.Load()
+	if owned == nil {
+		return nil
+	}
+	added := owned.ownerFields()
+	// The owner of a client only overrules, since back ends pass their browsers' metadata through it.
+	for name := range c.origin.ownerFields() {
+		delete(added, name)
+	}
+	for _, one := range metadata {
+		fields, _ := jsonFields(one) // the request reports malformed metadata
+		for name, value := range added {
+			if other, ok := fields[name]; ok && filterText(other) != filterText(value) {
+				return fmt.Errorf("fastpaca: a Conversation from Get or GetOrCreate cannot change its owner's %q; "+
+					"to give a chat to another user, use a client without an owner", name)
+			}
+		}
+	}
+	return nil
+}
+
+// ownerFields returns the fields from ForOwner, or nil.
+func (c *Client) ownerFields() map[string]json.RawMessage {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(c.owner.header), &fields) // the header is empty without an owner
+	return fields
+}
+
 // requireChecked returns an error unless a response confirms ownerHeader, or is an error that needs no
 // confirmation.
 func (c *Client) requireChecked(node string, resp *http.Response) error {

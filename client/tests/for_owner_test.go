@@ -34,7 +34,8 @@ func firstOf[T any](seq iter.Seq2[T, error]) (any, error) {
 type ownerCall func(s *client.Client, c *client.Conversation) (any, error)
 
 // ownerCalls has each method of a conversation by its name, and those of the client that reach one.
-func ownerCalls(ctx context.Context) map[string]ownerCall {
+// Those that set metadata get this.
+func ownerCalls(ctx context.Context, metadata map[string]any) map[string]ownerCall {
 	type (
 		store = *client.Client
 		chat  = *client.Conversation
@@ -43,7 +44,7 @@ func ownerCalls(ctx context.Context) map[string]ownerCall {
 	return map[string]ownerCall{
 		"ID":          func(_ store, c chat) (any, error) { return c.ID(), nil },
 		"Info":        func(_ store, c chat) (any, error) { return c.Info(ctx) },
-		"Put":         func(_ store, c chat) (any, error) { return c.Put(ctx, &client.Settings{Metadata: bob}) },
+		"Put":         func(_ store, c chat) (any, error) { return c.Put(ctx, &client.Settings{Metadata: metadata}) },
 		"GetOrCreate": func(_ store, c chat) (any, error) { return c.GetOrCreate(ctx, nil) },
 		"Create": func(_ store, c chat) (any, error) {
 			if _, err := c.Purge(ctx); err != nil {
@@ -51,7 +52,7 @@ func ownerCalls(ctx context.Context) map[string]ownerCall {
 			}
 			return c.Create(ctx, nil)
 		},
-		"PatchMetadata": func(_ store, c chat) (any, error) { return c.PatchMetadata(ctx, bob, nil) },
+		"PatchMetadata": func(_ store, c chat) (any, error) { return c.PatchMetadata(ctx, metadata, nil) },
 		"Delete":        func(_ store, c chat) (any, error) { return nil, c.Delete(ctx) },
 		"Restore":       func(_ store, c chat) (any, error) { return c.Restore(ctx) },
 		"Purge":         func(_ store, c chat) (any, error) { return c.Purge(ctx) },
@@ -64,7 +65,7 @@ func ownerCalls(ctx context.Context) map[string]ownerCall {
 			return c.Erasure(ctx)
 		},
 		"Fork": func(_ store, c chat) (any, error) {
-			return c.Fork(ctx, c.ID()+"-copy", &client.ForkOptions{MergeMetadata: bob})
+			return c.Fork(ctx, c.ID()+"-copy", &client.ForkOptions{MergeMetadata: metadata})
 		},
 		"Draft": func(_ store, c chat) (any, error) {
 			draft := c.Draft(ctx, "reply")
@@ -168,8 +169,13 @@ var ownedHandles = map[string]openForAnn{
 
 // testChangingHands gives Ann's chat to Bob before each request of a call in turn. Before the first,
 // it is simply another user's. After the last, the call has worked in her own.
-func (s store) testChangingHands(t *testing.T, open openForAnn) {
-	ctx, calls := t.Context(), ownerCalls(t.Context())
+func (s store) testChangingHands(t *testing.T, handle string) {
+	metadata := bob
+	if handle != "ForOwner" { // the others send no request for a transfer, as testTransfer shows
+		metadata = map[string]any{"title": "New."}
+	}
+	open := ownedHandles[handle]
+	ctx, calls := t.Context(), ownerCalls(t.Context(), metadata)
 	for method := range reflect.TypeFor[*client.Conversation]().Methods() {
 		require.Contains(t, calls, method.Name)
 	}
@@ -224,4 +230,38 @@ func textOf(t *testing.T, result any) string {
 	text, err := json.Marshal(result)
 	require.NoError(t, err)
 	return string(text)
+}
+
+// testTransfer names another user through a handle from Get or GetOrCreate.
+func (s store) testTransfer(t *testing.T) {
+	ctx, id := t.Context(), rand.Text()
+	s.seed(t, ann, id, "Mine.")
+	for _, name := range []string{"Get", "GetOrCreate"} {
+		chat, err := ownedHandles[name](ctx, s.Client, id)
+		require.NoError(t, err)
+		before, err := chat.Info(ctx)
+		require.NoError(t, err)
+		for _, other := range []map[string]any{bob, {"user": nil}} {
+			transfers := []error{
+				errorOf(chat.PatchMetadata(ctx, other, nil)),
+				errorOf(chat.Put(ctx, &client.Settings{Metadata: other})),
+				errorOf(chat.Put(ctx, &client.Settings{MergeMetadata: other})),
+				errorOf(chat.Fork(ctx, rand.Text(), &client.ForkOptions{Metadata: other})),
+				errorOf(chat.Fork(ctx, rand.Text(), &client.ForkOptions{MergeMetadata: other})),
+			}
+			for _, err := range transfers {
+				require.ErrorContains(t, err, "use a client without an owner", name)
+			}
+		}
+		after, err := chat.Info(ctx)
+		require.NoError(t, err)
+		require.Equal(t, before, after)
+		require.NoError(t, errorOf(chat.PatchMetadata(ctx, ann, nil)))
+
+		// The owner of a client overrules the value instead.
+		chat, err = ownedHandles[name](ctx, s.ForOwner(ann), id)
+		require.NoError(t, err)
+		require.NoError(t, errorOf(chat.PatchMetadata(ctx, bob, nil)))
+		require.NoError(t, errorOf(s.Get(ctx, id, ann)))
+	}
 }

@@ -34,9 +34,10 @@ func TestOneNode(t *testing.T) {
 	t.Run("owner", s.testOwner)
 	t.Run("another owner", s.testAnotherOwner)
 	t.Run("ForOwner", s.testForOwner)
-	for name, open := range ownedHandles {
-		t.Run("changing hands after "+name, func(t *testing.T) { s.testChangingHands(t, open) })
+	for name := range ownedHandles {
+		t.Run("changing hands after "+name, func(t *testing.T) { s.testChangingHands(t, name) })
 	}
+	t.Run("transfer", s.testTransfer)
 	t.Run("list of an owner", s.testListOfAnOwner)
 	t.Run("bad owner", s.testBadOwner)
 	t.Run("dropped options", s.testDroppedOptions)
