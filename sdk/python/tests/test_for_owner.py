@@ -47,14 +47,14 @@ CHAT_CALLS = {
     "create": create_again,
     "get_or_create": lambda chat: chat.get_or_create(),
     "put": lambda chat: chat.put(token_budget=777, metadata={"title": "New."}),
-    "patch_metadata": lambda chat: chat.patch_metadata({"user": None}),
+    "patch_metadata": lambda chat: chat.patch_metadata({"title": None}),
     "window": lambda chat: chat.window(),
     "tail": lambda chat: chat.tail(),
     "messages": lambda chat: list(chat.messages()),
     "message": lambda chat: chat.message("m1"),
     "versions": lambda chat: list(chat.versions("m1")),
     "events": lambda chat: first_message(chat.events(cursor=0)),
-    "fork": lambda chat: chat.fork(chat.id + "-copy", metadata=BOB),
+    "fork": lambda chat: chat.fork(chat.id + "-copy"),
     "append": lambda chat: chat.append(said(), create=True),
     "append_all": lambda chat: chat.append_all([said()]),
     "import_all": lambda chat: chat.import_all(
@@ -79,6 +79,11 @@ CHAT_CALLS = {
     "restore": lambda chat: chat.restore(),
     "purge": lambda chat: chat.purge(),
     "erasure": lambda chat: (chat.purge(), chat.erasure()),
+}
+#: A handle from `get` or `get_or_create` sends no request for these.
+TRANSFERS = {
+    "removal of the owner": lambda chat: chat.patch_metadata({"user": None}),
+    "fork for another user": lambda chat: chat.fork(chat.id + "-copy", metadata=BOB),
 }
 
 
@@ -158,7 +163,8 @@ class ForOwner(Case):
     def test_conversation(self):
         methods = {name for name in vars(Context) if not name.startswith("_")}
         self.assertEqual(methods, set(CHAT_CALLS))
-        self.check(CHAT_CALLS, lambda owner, id: self.store.for_owner(owner).context(id), seed_chat)
+        calls = CHAT_CALLS | TRANSFERS
+        self.check(calls, lambda owner, id: self.store.for_owner(owner).context(id), seed_chat)
 
     def test_conversation_from_get(self):
         def get(owner, id):

@@ -92,8 +92,33 @@ class Owners(unittest.IsolatedAsyncioTestCase):
         with self.assertWarnsRegex(FastpacaWarning, 'overruled "merge_metadata.user"'):
             await chat.get_or_create(owner=U7, merge_metadata={**U8, "title": "Stock"})
         with self.assertWarnsRegex(FastpacaWarning, 'overruled "metadata.user"'):
-            await chat.patch_metadata(U8)
+            await self.client().for_owner(U7).context(chat.id).patch_metadata(U8)
         self.assertEqual((await chat.info())["metadata"], {**U7, "title": "Stock"})
+
+    async def test_a_handle_with_an_owner_rejects_a_transfer(self) -> None:
+        client = self.client()
+        id = (await self.new_chat(U7)).id
+        found = await client.get(id, U7)
+        for chat in (found, found.with_timeout(5), await client.get_or_create(id, owner=U7)):
+            before = await chat.info()
+            for other in (U8, {"user": None}):
+                for transfer in (
+                    chat.patch_metadata(other),
+                    chat.put(metadata=other),
+                    chat.put(merge_metadata=other),
+                    chat.fork(uuid.uuid4(), metadata=other),
+                    chat.fork(uuid.uuid4(), merge_metadata=other),
+                ):
+                    with self.assertRaisesRegex(ValueError, '"user".*a client without an owner'):
+                        await transfer
+            self.assertEqual(await chat.info(), before)
+            self.assertEqual(await outcome(chat.patch_metadata, {**U7, "title": "Stock"}), "works")
+
+    async def test_the_owner_of_a_client_overrules_also_after_get(self) -> None:
+        id = (await self.new_chat(U7)).id
+        chat = await self.client().for_owner(U7).get(id, U7)
+        self.assertEqual(await outcome(chat.patch_metadata, U8), "warns")
+        self.assertEqual((await chat.info())["metadata"], U7)
 
     async def test_messages_from_a_generator(self) -> None:
         # The SDK of OpenAI Agents has loaded pydantic, which converts generators.

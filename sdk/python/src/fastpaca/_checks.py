@@ -160,9 +160,19 @@ def _is_owner_value(value: object) -> bool:
 
 
 def _reject_conflict(owner: Fields, metadata: Fields | None) -> None:
-    """Compares values as text, as lists do: 7 equals "7"."""
+    name = conflicting_field(owner, metadata)
+    if name is not None:
+        raise ValueError(
+            f'owner and metadata have different values for "{name}"; set it only in owner'
+        )
+
+
+def conflicting_field(owner: Fields, metadata: Fields | None) -> str | None:
+    """Returns a field of the owner for which the metadata has another value.
+
+    It compares values as text, as lists do: 7 equals "7".
+    """
     for name, value in (metadata or {}).items():
         if name in owner and str(plain(value)) != str(plain(owner[name])):
-            raise ValueError(
-                f'owner and metadata have different values for "{name}"; set it only in owner'
-            )
+            return name
+    return None
