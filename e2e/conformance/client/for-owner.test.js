@@ -69,7 +69,7 @@ const KINDS = {
       getOrCreate: chat => chat.getOrCreate(),
       create: chat => chat.create().catch(error => assert.match(error.code, /^context_(exists|not_found)$/)),
       update: chat => chat.update({ budget: 777, metadata: { title: 'New.' } }),
-      updateMetadata: chat => chat.updateMetadata({ user: null }),
+      updateMetadata: chat => chat.updateMetadata({ title: null }),
       window: chat => chat.window(),
       context: chat => chat.context(),
       getTail: chat => chat.getTail(),
@@ -78,7 +78,7 @@ const KINDS = {
       message: chat => chat.message('m1'),
       versions: chat => all(chat.versions('m1')),
       events: chat => firstMessage(chat.events({ cursor: 0 })),
-      fork: async chat => all((await chat.fork(`${chat.id}-copy`, { metadata: BOB })).messages()),
+      fork: async chat => all((await chat.fork(`${chat.id}-copy`)).messages()),
       append: chat => chat.append(say('n'), { create: true }),
       turn: chat => chat.turn(say('n'), { create: true }),
       putMessage: chat => chat.putMessage('m3', say('m3')),
@@ -103,6 +103,15 @@ const KINDS = {
       restore: chat => chat.restore(),
       purge: chat => chat.purge(),
       erasure: chat => chat.purge().then(() => chat.erasure()),
+    },
+  },
+  // A handle from `get` or `getOrCreate` sends no request for these.
+  transfer: {
+    ways: { forOwner: HANDLES.forOwner },
+    seed: (...args) => KINDS.conversation.seed(...args),
+    calls: {
+      updateMetadata: chat => chat.updateMetadata({ user: null }),
+      fork: async chat => all((await chat.fork(`${chat.id}-copy`, { metadata: BOB })).messages()),
     },
   },
   client: {

@@ -91,9 +91,39 @@ test('other metadata cannot replace an owner, and the warning names that cause',
   const owner = newOwner();
   const { client, warnings } = watched();
   const chat = await client.getOrCreate(crypto.randomUUID(), { owner, mergeMetadata: { user: 'another', title: 'Stock' } });
-  await chat.updateMetadata({ user: 'another' });
+  await client.forOwner(owner).conversation(chat.id).updateMetadata({ user: 'another' });
   assert.deepEqual((await chat.info()).metadata, { ...owner, title: 'Stock' });
   assert.deepEqual(warnings.map(text => /owner overruled "(.*?)"/.exec(text)?.[1]), ['merge_metadata.user', 'metadata.user']);
+});
+
+test('a handle from get or getOrCreate rejects a transfer before any request', async () => {
+  const owner = newOwner();
+  const id = await newChat(owner);
+  const { client, requests } = watched();
+  const found = await client.get(id, owner);
+  for (const chat of [found, await found.fork(crypto.randomUUID()), await client.getOrCreate(id, { owner })]) {
+    requests.length = 0;
+    for (const other of [newOwner(), { user: null }]) {
+      const transfers = [
+        () => chat.updateMetadata(other),
+        () => chat.update({ metadata: other }),
+        () => chat.update({ mergeMetadata: other }),
+        () => chat.fork(crypto.randomUUID(), { metadata: other }),
+        () => chat.fork(crypto.randomUUID(), { mergeMetadata: other }),
+      ];
+      for (const transfer of transfers) await assert.rejects(transfer, /"user".*a client without an owner/);
+    }
+    assert.deepEqual(requests, []);
+    assert.equal((await chat.updateMetadata({ ...owner, title: 'Stock' })).metadata.title, 'Stock');
+  }
+});
+
+test('the owner of a client overrules a transfer, also after get', async () => {
+  const owner = newOwner();
+  const { client, warnings } = watched();
+  const chat = await client.forOwner(owner).get(await newChat(owner), owner);
+  assert.deepEqual((await chat.updateMetadata(newOwner())).metadata, owner);
+  assert.match(warnings.join(), /owner overruled "metadata.user"/);
 });
 
 test('a purge with an owner is repeatable', async () => {

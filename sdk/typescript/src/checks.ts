@@ -209,14 +209,17 @@ export function withOwner({ owner, metadata }: Owned): Fields {
   return { ...metadata, ...owner };
 }
 
-/** Compares values as text, as lists do: 7 equals '7'. */
 function rejectConflict(owner: Owner, metadata: Fields | undefined): void {
-  for (const [name, value] of Object.entries(owner)) {
+  const [name] = conflictingFields(owner, metadata);
+  if (name !== undefined) throw new TypeError(`owner and metadata have different values for "${name}"; set it only in owner`);
+}
+
+/** Returns the owner's fields for which the metadata has another value. It compares values as text, as lists do: 7 equals '7'. */
+export function conflictingFields(owner: Owner, metadata: Fields | undefined): string[] {
+  return Object.keys(owner).filter(name => {
     const other: unknown = metadata?.[name];
-    if (other !== undefined && String(other) !== String(value)) {
-      throw new TypeError(`owner and metadata have different values for "${name}"; set it only in owner`);
-    }
-  }
+    return other !== undefined && String(other) !== String(owner[name]);
+  });
 }
 
 function isObject(value: unknown): value is Fields {
