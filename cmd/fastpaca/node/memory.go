@@ -4,6 +4,7 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/quota"
+	"github.com/fastpaca/context-store/shard"
 )
 
 // largestBodyMemory is the memory from which a node accepts httpd.LargestBodyBytes by default. A burst of such
@@ -39,10 +40,10 @@ func (s *settings) maxCommandBytes() int {
 }
 
 // maxMessageBytes returns the size of the largest message that the gateway can store. Its writes have no limit
-// but that of a command, which shard.Options lowers to fit the writes in flight and a segment.
+// but that of a command.
 func (s *settings) maxMessageBytes() int {
 	const envelope = 32 << 10 // the id, the settings of a new context, and the digests of the parts
-	return int(min(int64(s.maxCommandBytes()), s.inflightBytes, s.segmentBytes/2)) - envelope
+	return shard.CommandLimit(s.maxCommandBytes(), s.inflightBytes, s.segmentBytes) - envelope
 }
 
 // modelBodyBytes returns httpd.Config.ModelBodyBytes. A turn holds several copies of its request, so the
