@@ -57,10 +57,12 @@ func (m *Machine) outdates(e *Ext, t *EditTrace) bool {
 	if !purges && !t.touches(e.Edits, h.SummaryTo) {
 		return false
 	}
-	if m.follows(e, h.SummaryMsgs()) {
+	isPurge := m.cmd.kind == kindPurgeMessages
+	if m.follows(e, h.SummaryMsgs()) || e.IsSummary && isPurge {
+		// An edited message has a later seq than its place.
 		return purges || slices.ContainsFunc(e.Edits.Standing(ring.Union(t.Gone, nil)), e.isCovered)
 	}
-	return e.IsSummary && (purges || m.cmd.kind == kindEdit && m.cmd.edit.deletesCovered(e))
+	return e.IsSummary && m.cmd.kind == kindEdit && m.cmd.edit.deletesCovered(e)
 }
 
 // deletesCovered reports whether an edit removes a message that the summary of e stands for.
