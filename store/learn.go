@@ -1,6 +1,7 @@
 package store
 
 import (
+	"path"
 	"strings"
 
 	"github.com/fastpaca/context-store/internal/models"
@@ -101,8 +102,11 @@ func (op *Op) learnFromRecord(model string) {
 		return
 	}
 	name := models.Estimator(model)
-	if models.TiktokenEncoding(model) != "" {
-		name = "tiktoken:" + model // unlike "openai", it has the model's price of a photo
+	// Unlike "openai", this name has the model's price of a photo. If it were cut, it might name no model.
+	base := path.Base(model)
+	exact := "tiktoken:" + base
+	if models.TiktokenEncoding(base) != "" && len(state.LearnedPrefix+exact) <= state.EstimatorMax {
+		name = exact
 	}
 	if name != "" {
 		op.learn(learned(name))

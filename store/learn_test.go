@@ -46,6 +46,7 @@ func teach(g *httpdtest.Rig, steps string) string {
 }
 
 func TestContextLearnsItsEstimator(t *testing.T) {
+	longRoute, longName := strings.Repeat("proxy/", 9), strings.Repeat("azure-", 9)
 	for steps, want := range map[string]string{
 		"append":                                      "",
 		"turn ai-sdk":                                 "",
@@ -65,6 +66,10 @@ func TestContextLearnsItsEstimator(t *testing.T) {
 		"turn anthropic; reply our-deployment":              "auto:anthropic:claude",
 		"append; reply claude-opus-5; reply gpt-6.1-terra":  "auto:tiktoken:gpt-6.1-terra",
 		"append; reply claude-" + strings.Repeat("x", 80):   "auto:anthropic:claude-" + strings.Repeat("x", 42),
+		"append; reply " + longRoute + "gpt-5.2":            "auto:tiktoken:gpt-5.2",
+		"append; reply " + longName + "gpt-5.2":             "auto:openai",
+		"append; reply gpt-5.2-" + longName:                 "auto:openai",
+		"append; read anthropic&read_only=true; append":     "",
 		"put chars:4; turn anthropic; reply claude-opus-5":  "chars:4",
 		"turn gemini; put tiktoken:gpt-4o; reply gemini-3":  "tiktoken:gpt-4o",
 		"put chars:4; put ; turn gemini":                    "auto:gemini",

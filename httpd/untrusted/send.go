@@ -26,8 +26,8 @@ var (
 )
 
 // Sent checks the body of an append or upsert, which must be valid JSON. It returns the body
-// without the token counts of the client, and the ids of its messages. Mistakes that the server
-// rejects for every caller are left in.
+// without the token counts and the record of the client, and the ids of its messages. Mistakes that
+// the server rejects for every caller are left in.
 func Sent(body []byte) (clean []byte, ids []string, err error) {
 	start := jsonscan.SkipSpace(body, 0)
 	if body[start] != '{' {
@@ -37,6 +37,9 @@ func Sent(body []byte) (clean []byte, ids []string, err error) {
 	s.read.LimitInflation(0) // the pages of a PDF do not matter here
 	for m := jsonscan.Object(body, start); m.Next() && err == nil; {
 		key, value := m.Key(), m.Value()
+		if jsonscan.Equal(key, "record") { // its model would choose the context's estimator
+			continue
+		}
 		s.out = append(append(comma(s.out), key...), ':')
 		switch {
 		case jsonscan.Equal(key, "message"):

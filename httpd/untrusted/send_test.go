@@ -85,6 +85,9 @@ func TestSent(t *testing.T) {
 			require.Error(t, err, body)
 		}
 	}
+	clean, _, err := Sent([]byte(`{"record":{"model":"claude-opus-5"},"message":` + accepted[0] + `}`))
+	require.NoError(t, err)
+	require.Equal(t, `{"message":`+accepted[0]+`}`, string(clean), "a record would choose the estimator")
 	_, ids, err := Sent([]byte(`{"messages":[` + accepted[1] + `,` + accepted[0] + `]}`))
 	require.NoError(t, err)
 	require.Equal(t, []string{"m"}, ids)
