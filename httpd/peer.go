@@ -21,10 +21,10 @@ func (s *Server) servePeer(ctx *fasthttp.RequestCtx, _ *work) error {
 		ctx.SetConnectionClose()
 		return store.ErrUnavailable.New("the node is shutting down")
 	}
-	if err := s.checkPeerSource(sourceOf(ctx)); err != nil {
+	h := &ctx.Request.Header
+	if err := s.checkPeerSource(sourceOf(ctx), h); err != nil {
 		return err
 	}
-	h := &ctx.Request.Header
 	if !bytes.EqualFold(h.Peek(fasthttp.HeaderUpgrade), []byte(upgradePeer)) || !h.ConnectionUpgrade() {
 		return errInvalidRequest.New("this path is internal to the cluster; /openapi.json lists the client endpoints")
 	}

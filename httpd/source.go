@@ -51,16 +51,24 @@ func (s *Server) checkSource(source netip.Addr, h *fasthttp.RequestHeader) error
 	if !s.admitsSource(source) {
 		return errSource(source.String())
 	}
+	if client := s.proxiedStranger(h); client != "" {
+		return errSource(client)
+	}
+	return nil
+}
+
+// proxiedStranger describes a client of a proxy that needs a key or a secret, or returns "" if the headers name none.
+func (s *Server) proxiedStranger(h *fasthttp.RequestHeader) string {
 	for _, name := range proxyHeaders {
 		for _, value := range h.PeekAll(name) {
 			for _, client := range proxiedClients(string(value)) {
 				if !s.cfg.Keyless.AdmitsProxied(client) {
-					return errSource(client.String() + " (from the header " + name + ")")
+					return client.String() + " (from the header " + name + ")"
 				}
 			}
 		}
 	}
-	return nil
+	return ""
 }
 
 func errSource(source string) error {
@@ -88,12 +96,22 @@ func proxiedClients(value string) (clients []netip.Addr) {
 }
 
 // checkPeerSource returns an error for a node that may not connect without a secret.
-func (s *Server) checkPeerSource(source netip.Addr) error {
-	if !s.cfg.PeersNeedNoSecret || !source.IsValid() || s.cfg.Keyless.AdmitsNode(source) {
+func (s *Server) checkPeerSource(source netip.Addr, h *fasthttp.RequestHeader) error {
+	if !s.cfg.PeersNeedNoSecret {
 		return nil
 	}
+	if source.IsValid() && !s.cfg.Keyless.AdmitsNode(source) {
+		return errPeerSource(source.String())
+	}
+	if client := s.proxiedStranger(h); client != "" {
+		return errPeerSource(client)
+	}
+	return nil
+}
+
+func errPeerSource(source string) error {
 	// Package peer recognizes this error by the name of the last variable.
-	return errForbidden.New("this node has no cluster secret, so it accepts no node at " + source.String() +
+	return errForbidden.New("this node has no cluster secret, so it accepts no node at " + source +
 		"; set FASTPACA_CLUSTER_SECRET on all nodes, or list that machine in FASTPACA_OPEN_TO")
 }
 

@@ -130,18 +130,24 @@ func TestBrowserNeedsAPrivateNameOnEveryInterface(t *testing.T) {
 }
 
 func TestSourceGuardsJoinsWithoutASecret(t *testing.T) {
-	f := func(needNoSecret bool, source string, status int) {
+	f := func(needNoSecret bool, source string, status int, headers ...string) {
 		t.Helper()
 		g := newRig(t, forNetwork, func(c *Config) {
 			c.Peer = func(c net.Conn) { _ = c.Close() }
 			c.PeersNeedNoSecret = needNoSecret
 		})
-		a := g.from(source, "GET /internal/peer HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: fastpaca-peer\r\n\r\n")
+		a := g.from(source, "GET /internal/peer HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: fastpaca-peer\r\n"+
+			strings.Join(headers, "")+"\r\n")
 		require.Equal(t, status, a.status, source)
 	}
 	f(true, privateAddress, 101)
 	f(true, publicAddress, 403)
 	f(false, publicAddress, 101)
+	f(true, privateAddress, 403, "X-Forwarded-For: "+publicAddress+"\r\n")
+	f(true, "127.0.0.1", 403, "Forwarded: for="+publicAddress+"\r\n")
+	f(true, "127.0.0.1", 101, "X-Forwarded-For: "+privateAddress+"\r\n")
+	f(true, "127.0.0.1", 101, "X-Forwarded-For: 127.0.0.1\r\n")
+	f(false, privateAddress, 101, "X-Forwarded-For: "+publicAddress+"\r\n")
 }
 
 func TestMetricsNameContextsOnlyToThoseWhoCanListThem(t *testing.T) {
