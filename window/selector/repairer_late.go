@@ -148,11 +148,16 @@ func (s *repairer) dropOpenCalls() {
 		messages := s.openMessages[step.from:step.to]
 		s.need.reset()
 		s.findCalls(messages)
+		var waiting map[uint64]bool
+		if s.opt.KeepOpenCalls { // other windows stay as they were
+			waiting = s.waitingCalls(messages)
+		}
 		for at := calls[0].step; len(calls) > 0 && calls[0].step == at; calls = calls[1:] {
-			if s.answeredByUnknown(calls[0].id) {
+			id := calls[0].id
+			if s.answeredByUnknown(id) || waiting != nil && !waiting[id] {
 				step.finished = true
 			} else {
-				s.need.add(calls[0].id)
+				s.need.add(id)
 			}
 		}
 		if s.need.len() == 0 {

@@ -49,6 +49,24 @@ func (s *repairer) keepOpenCalls(messages []int) stretch {
 	return stretch{first, len(s.standIns)}
 }
 
+// waitingCalls returns the ids of the calls of a step that have no result in their own message. It reads the
+// messages, since facts that 0.12.0 has stored take the finished calls of TanStack AI for open ones.
+func (s *repairer) waitingCalls(messages []int) map[uint64]bool {
+	waiting := map[uint64]bool{}
+	for _, pos := range messages {
+		var answered idList
+		for _, p := range slices.Backward(s.partsOf(s.s.JSON(pos))) {
+			switch kindOf(&p) {
+			case ring.PartResult:
+				answered.add(p.ID)
+			case ring.PartCall:
+				waiting[p.ID] = waiting[p.ID] || !answered.has(p.ID)
+			}
+		}
+	}
+	return waiting
+}
+
 // mayStillRun reports whether the message at pos may have a call that the AI SDK runs in the background.
 // Such a call stays in every read. It ends with its reply, so a later question shows that it was abandoned.
 func (s *repairer) mayStillRun(pos int) bool {

@@ -42,6 +42,18 @@ func TestRepairer(t *testing.T) {
 	}
 }
 
+func TestFinishedCallsWithOutdatedFactsStayAsTheyAre(t *testing.T) {
+	for _, script := range []string{"user tanstack~two-open user", "user tanstack-output~one-open user"} {
+		var s repairer
+		p, _ := emptyPlan(t, script, Options{KeepOpenCalls: true})
+		p.keep(0, p.s.Len())
+		s.beginRepair(p)
+		s.clean()
+		require.Equal(t, "1 2 3", repaired(&s), script)
+		require.Empty(t, s.standIns, script)
+	}
+}
+
 // repaired describes the messages that s has left, in their order.
 func repaired(s *repairer) string {
 	var list []string

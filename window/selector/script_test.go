@@ -14,7 +14,7 @@ import (
 
 // scripted returns the window of a conversation with one word for each message, as in
 // "system user call=a,b result=a:40". A message has 10 tokens, or those after the colon. "summary"
-// covers the messages before it.
+// covers the messages before it. "x~y" is the message x with the stored facts of y.
 func scripted(t *testing.T, script string) (*ring.Tail, ring.Window) {
 	var log ring.Log[struct{}]
 	var describer reader
@@ -28,8 +28,13 @@ func scripted(t *testing.T, script string) (*ring.Tail, ring.Window) {
 		if word == "summary" {
 			msg.Seq = 0
 		}
-		msg.JSON = fmt.Appendf(nil, `{"seq":%d,%s,"token_count":%d}`, msg.Seq, fieldsOf(t, word), tokens)
+		encode := func(word string) []byte {
+			return fmt.Appendf(nil, `{"seq":%d,%s,"token_count":%d}`, msg.Seq, fieldsOf(t, word), tokens)
+		}
+		word, readAs, _ := strings.Cut(word, "~")
+		msg.JSON = encode(cmp.Or(readAs, word))
 		describer.Describe(&msg)
+		msg.JSON = encode(word)
 		switch word {
 		case "system":
 			lead = append(lead, msg)
@@ -78,6 +83,13 @@ func fieldsOf(t *testing.T, word string) string {
 		"asks-approval": `"role":"assistant","content":[{"type":"tool-call","toolCallId":"c"},` +
 			`{"type":"tool-approval-request","approvalId":"a","toolCallId":"c"}]`,
 		"approval": `"role":"tool","content":[{"type":"tool-approval-response","approvalId":"a","approved":true}]`,
+		// TanStack AI's finished calls, and the AI SDK's open ones for which 0.12.0 took them.
+		"tanstack": `"role":"assistant","parts":[{"type":"tool-call","id":"c","name":"f","arguments":"{}","state":"complete"},` +
+			`{"type":"tool-result","toolCallId":"c","content":"7","state":"complete"}]`,
+		"tanstack-output": `"role":"assistant","parts":[{"type":"tool-call","id":"c","name":"f","arguments":"{}","state":"complete","output":7}]`,
+		"two-open": `"role":"assistant","parts":[{"type":"tool-a","state":"input-available"},` +
+			`{"type":"tool-b","toolCallId":"c","state":"input-available"}]`,
+		"one-open": `"role":"assistant","parts":[{"type":"tool-a","state":"input-available"}]`,
 	}[kind]
 	require.True(t, known, word)
 	return fields
