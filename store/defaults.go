@@ -97,10 +97,22 @@ func (op *Op) withAdoption(cmd []byte) []byte {
 		return cmd
 	}
 	defaults := *op.ContextDefaults()
-	if config := op.stored.Config; config.HasEarlierBudget() && !config.Policy.IsEarlierDefault() && isFork(op.stored) {
-		defaults.TokenBudget = config.TokenBudget // it does not record whether its source had chosen that
+	if config := op.stored.Config; config.HasEarlierBudget() && needsEarlierBudget(op.stored) {
+		defaults.TokenBudget = config.TokenBudget
 	}
 	return defaults.AdoptWith(cmd)
+}
+
+// needsEarlierBudget reports whether a new budget could undo a choice, although none is recorded for the budget.
+func needsEarlierBudget(e *state.Ext) bool {
+	policy := &e.Config.Policy
+	// A limit applies only above the trigger, which follows the budget.
+	hasLimit := policy.Strategy == state.LastN || policy.Strategy == state.SkipParts
+	if hasLimit && policy.Limit < state.DefaultLimit {
+		return true
+	}
+	// A fork does not record whether its source had chosen the budget.
+	return !policy.IsEarlierDefault() && isFork(e)
 }
 
 func (op *Op) lacksDefaults() bool {
@@ -111,8 +123,26 @@ func isFork(e *state.Ext) bool {
 	return len(e.Metadata) > 0 && jsonscan.Lookup(e.Metadata, "forked_from") != nil
 }
 
+// AdoptForRead is Adopt after the Read of a window that asks for a record, and so begins a turn. Otherwise the
+// write of the question would change the window in the middle of that turn, and add messages that the
+// application's filter has not seen. A follower returns ErrNotLeader if there is anything to do.
+func (op *Op) AdoptForRead() error {
+	v := &op.View
+	if v.Ext.Config.Stage != state.StageEarlier || v.Rules() < state.RulesDefaults {
+		return nil
+	}
+	if op.Follower {
+		return ErrNotLeader
+	}
+	if err := op.Prepare(); err != nil {
+		return err
+	}
+	_, err := op.Adopt()
+	return err
+}
+
 // Adopt gives the context in View the current defaults ahead of a write, and reads it again. It is for a
-// turn of the gateway, whose model reads the window before anything is stored. It follows Prepare and Read.
+// turn whose model reads the window before anything is stored. It follows Prepare and Read.
 func (op *Op) Adopt() (reread bool, err error) {
 	if !op.lacksDefaults() {
 		return false, nil

@@ -175,6 +175,29 @@ func TestStoredContextAdoptsWithAnyWriteOfMessages(t *testing.T) {
 	}
 }
 
+func TestStoredContextAdoptsBeforeAReadThatBeginsATurn(t *testing.T) {
+	const path = "/v1/contexts/c"
+	for node := range 2 {
+		c := httpdtest.NewCluster(t, 2, httpdtest.WithTokens)
+		c.Routers[1].Follows.Store(true)
+		g := c.Nodes[node].With("key")
+		put := state.Put{ID: []byte("c")}
+		c.State.Command(state.Of(put.ID), state.EncodePut(nil, &put))
+		importInto(g, "c", append([]string{sized("user", "The task", 500)}, smallTalk(60)...)...)
+		before := described(g, "c")
+
+		reader := g.With(g.Token(`{"contexts":["c"],"scopes":["read"]}`))
+		require.NotContains(t, reader.OK(200, "GET", path+"/context?record=true", ""), "The task")
+		require.NotContains(t, g.OK(200, "GET", path+"/context", ""), "The task")
+		require.Equal(t, earlierSettings, settingsOf(g, "c"))
+
+		guard := fmt.Sprint("&if_version=", before.Number("version"))
+		require.Contains(t, g.OK(200, "GET", path+"/context?record=true"+guard, ""), "The task")
+		require.Equal(t, currentSettings, settingsOf(g, "c"))
+		require.Equal(t, before.Text("last_message_at"), described(g, "c").Text("last_message_at"))
+	}
+}
+
 func TestCopyOfAStoredContextAdoptsLikeItsOriginal(t *testing.T) {
 	budget := state.Policy{Strategy: state.Budget, Limit: state.DefaultKeepPPB, Config: []byte(`{"keep":0.7}`)}
 	chosen := state.Put{HasBudget: true, TokenBudget: 8000, BudgetChosen: true}
@@ -202,6 +225,17 @@ func TestCopyOfAStoredContextAdoptsLikeItsOriginal(t *testing.T) {
 	storedEarlier(g, state.Put{HasPolicy: true, Policy: budget, HasMetadata: true, Metadata: []byte(`{"forked_from":"c"}`)}, "fork")
 	g.OK(201, "POST", "/v1/contexts/fork/messages", listed(say("user", "Hi")))
 	require.EqualValues(t, 8000, described(g, "fork").Number("token_budget"))
+}
+
+// A limit applies only above the trigger, so a larger budget would undo this choice.
+func TestStoredContextWithASmallLimitKeepsItsBudget(t *testing.T) {
+	for _, strategy := range []state.Strategy{state.LastN, state.SkipParts} {
+		g := httpdtest.New(t)
+		policy := state.Policy{Strategy: strategy, Limit: 10, Config: []byte(`{"limit":10}`)}
+		storedEarlier(g, state.Put{HasPolicy: true, Policy: policy}, "c")
+		g.OK(201, "POST", "/v1/contexts/c/messages", listed(say("user", "Hi")))
+		require.EqualValues(t, 8000, described(g, "c").Number("token_budget"), strategy)
+	}
 }
 
 func TestPolicyThatIsChosenBeforeTheFirstAppendStays(t *testing.T) {

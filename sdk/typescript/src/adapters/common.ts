@@ -123,7 +123,8 @@ export function asUnformatted({ shortenResults = false, openCalls }: Limit): Pic
  * A step that alone is larger comes nevertheless: no later one could follow it otherwise.
  */
 export async function windowOf<M>(context: Context, budgetTokens: number | undefined): Promise<ContextWindow<M> | undefined> {
-  const window = await found(readWindow<M>(context, { budgetTokens, staleThinking: true }));
+  // The record tells the server that a turn begins, so a chat of an earlier release gets today's budget first.
+  const window = await found(readWindow<M>(context, { budgetTokens, record: true, staleThinking: true }));
   if (window && exceeds(window, budgetTokens)) warnOverBudget(context);
   return window;
 }
