@@ -5,10 +5,11 @@ import { Hono, type Context } from 'hono';
 import { z } from 'zod';
 import { createClient, FastpacaError } from '@fastpaca/fastpaca';
 import { answerChat, loadChat, resumeChat, stopChat, type ChatRequest } from '@fastpaca/fastpaca/ai';
+import { nodeFetch } from '@fastpaca/fastpaca/node';
 import { model } from './model';
 import { userOf } from './session';
 
-const client = createClient(); // reads FASTPACA_ADDR and FASTPACA_API_KEY
+const client = createClient({ fetch: nodeFetch() }); // reads FASTPACA_ADDR and FASTPACA_API_KEY
 const eraser = createClient({ apiKey: process.env.ERASE_KEY });
 
 // The keys reach only ids with this prefix. The browser's ids lack it.

@@ -13,7 +13,9 @@ await build({
 });
 await build({
   ...common, entryPoints: ['server.ts'], outfile: 'build/server.js', platform: 'node', format: 'esm', packages: 'external',
-  alias: { '@fastpaca/fastpaca': client + '/index.ts', '@fastpaca/fastpaca/ai': client + '/ai.ts' },
+  alias: {
+    '@fastpaca/fastpaca': client + '/index.ts', '@fastpaca/fastpaca/ai': client + '/ai.ts', '@fastpaca/fastpaca/node': client + '/node.ts',
+  },
 });
 
 if (!process.env.FASTPACA_ADDR && !(await answers())) {
