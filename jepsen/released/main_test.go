@@ -61,9 +61,9 @@ func recordedBy(file string) (numbers []int) {
 	case "backup.tar.zst":
 		first = 6
 	case "api.json": // only the previous release's programs are pinned
-		first = len(Releases)
+		return []int{len(Releases)}
 	}
-	for number := first; number <= len(Releases); number++ {
+	for number := first; number <= len(Recorded()); number++ {
 		numbers = append(numbers, number)
 	}
 	return numbers

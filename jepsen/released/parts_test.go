@@ -16,7 +16,7 @@ import (
 // their release can write them.
 func TestFixturesHaveParts(t *testing.T) {
 	require.GreaterOrEqual(t, Newest().Rules, uint32(state.RulesParts))
-	for i, release := range Releases {
+	for i, release := range Recorded() {
 		if release.Rules < state.RulesParts {
 			continue
 		}

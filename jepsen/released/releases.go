@@ -1,6 +1,10 @@
 package released
 
-import "github.com/fastpaca/context-store/shard/state"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/shard/state"
+)
 
 // Release is a version that users may run.
 type Release struct {
@@ -8,7 +12,7 @@ type Release struct {
 	Rules  uint32 // the newest that it knows (shard/state, rules.go)
 }
 
-// Releases are all of them, the oldest first. testdata has a directory for each, from 1 on.
+// Releases are those before this one, the oldest first.
 var Releases = []Release{
 	{Commit: "a39b9c2", Rules: state.RulesFirst},
 	{Commit: "8efc48e", Rules: state.RulesUnits},
@@ -26,5 +30,11 @@ var Releases = []Release{
 	{Commit: "778ff234", Rules: state.RulesParts},
 }
 
-// Newest returns the newest release.
+// Own is the commit that wrote this release's own data. No format has changed since.
+var Own = Release{Commit: "573957b0", Rules: state.RulesDefaults}
+
+// Recorded returns the releases that have a directory in testdata, from 1 on.
+func Recorded() []Release { return append(slices.Clone(Releases), Own) }
+
+// Newest returns the release before this one.
 func Newest() Release { return Releases[len(Releases)-1] }

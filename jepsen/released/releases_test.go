@@ -14,7 +14,7 @@ import (
 func TestReleases(t *testing.T) {
 	dirs, err := filepath.Glob("testdata/[0-9]*")
 	require.NoError(t, err)
-	require.Len(t, dirs, len(Releases))
+	require.Len(t, dirs, len(Recorded()))
 	readme, err := os.ReadFile("README.md")
 	require.NoError(t, err)
 	manual, err := os.ReadFile("../../docs/developing.md")
@@ -22,12 +22,16 @@ func TestReleases(t *testing.T) {
 	changelog, err := os.ReadFile("../../CHANGELOG.md")
 	require.NoError(t, err)
 	rules := -1
-	for i, r := range Releases {
+	for i, r := range Recorded() {
 		require.Contains(t, string(readme), fmt.Sprintf("| `testdata/%d` | `%s` |", i+1, r.Commit))
 		if int(r.Rules) > rules {
 			rules = int(r.Rules)
 			name := r.Commit // unless the changelog gives it a number
-			if number := regexp.MustCompile(`\| ([0-9.]+) \| ` + r.Commit).FindSubmatch(changelog); number != nil {
+			listed := r.Commit
+			if r == Own {
+				listed = "the newest"
+			}
+			if number := regexp.MustCompile(`\| ([0-9.]+) \| ` + listed).FindSubmatch(changelog); number != nil {
 				name = string(number[1])
 			}
 			// The row of the newest version also names its constant, and any row may name a test.

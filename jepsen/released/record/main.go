@@ -31,18 +31,19 @@ func main() {
 	commit := flag.String("commit", "", "commit whose server is recorded")
 	out := flag.String("out", "", "directory to write, below jepsen/released/testdata")
 	archives := flag.Bool("archives", false, "record archives, too: when their format is new")
+	own := flag.Bool("own", false, "record only data, as a release does for itself")
 	flag.Parse()
 	if *commit == "" || *out == "" {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if err := run(*commit, *out, *archives); err != nil {
+	if err := run(*commit, *out, *archives, *own); err != nil {
 		fmt.Fprintln(os.Stderr, "record:", err)
 		os.Exit(1)
 	}
 }
 
-func run(commit, out string, archives bool) (err error) {
+func run(commit, out string, archives, own bool) (err error) {
 	work, err := os.MkdirTemp("", "fastpaca-record")
 	if err != nil {
 		return err
@@ -70,6 +71,9 @@ func run(commit, out string, archives bool) (err error) {
 				return fmt.Errorf("archive in %s: %w", name, err)
 			}
 		}
+	}
+	if own {
+		return nil
 	}
 	return api(bin, work, out)
 }
