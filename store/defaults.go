@@ -128,7 +128,7 @@ func isFork(e *state.Ext) bool {
 // application's filter has not seen. A follower returns ErrNotLeader if there is anything to do.
 func (op *Op) AdoptForRead() error {
 	v := &op.View
-	if v.Ext.Config.Stage != state.StageEarlier || v.Rules() < state.RulesDefaults {
+	if v.Ext.Config.Stage != state.StageEarlier || v.Rules() < state.RulesDefaults || v.Ext.Tombstoned {
 		return nil
 	}
 	if op.Follower {

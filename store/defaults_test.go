@@ -181,9 +181,10 @@ func TestStoredContextAdoptsBeforeAReadThatBeginsATurn(t *testing.T) {
 		c := httpdtest.NewCluster(t, 2, httpdtest.WithTokens)
 		c.Routers[1].Follows.Store(true)
 		g := c.Nodes[node].With("key")
-		put := state.Put{ID: []byte("c")}
+		put := state.Put{ID: []byte("c"), HasTTL: true, TTLSeconds: 1e9}
 		c.State.Command(state.Of(put.ID), state.EncodePut(nil, &put))
 		importInto(g, "c", append([]string{sized("user", "The task", 500)}, smallTalk(60)...)...)
+		g.OK(200, "POST", path+"/import", `{"context":{"last_seq":121,"updated_at":"2026-01-01T00:00:00.000Z"}}`)
 		before := described(g, "c")
 
 		reader := g.With(g.Token(`{"contexts":["c"],"scopes":["read"]}`))
@@ -194,7 +195,9 @@ func TestStoredContextAdoptsBeforeAReadThatBeginsATurn(t *testing.T) {
 		guard := fmt.Sprint("&if_version=", before.Number("version"))
 		require.Contains(t, g.OK(200, "GET", path+"/context?record=true"+guard, ""), "The task")
 		require.Equal(t, currentSettings, settingsOf(g, "c"))
-		require.Equal(t, before.Text("last_message_at"), described(g, "c").Text("last_message_at"))
+		for _, field := range []string{"last_message_at", "updated_at", "ttl_renewed_at"} {
+			require.Equal(t, before.Text(field), described(g, "c").Text(field), field)
+		}
 	}
 }
 

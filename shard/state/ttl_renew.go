@@ -49,6 +49,9 @@ func (m *Machine) applyHoldTTL(ctx *Context, res *Result) bool {
 // updated_at, because applications send one with every request and lists are ordered by it. It
 // still renews the TTL. m.view is the context before the put.
 func (m *Machine) datePut(h ring.Header, old, ext *Ext) ring.Header {
+	if m.cmd.has == 0 && m.cmd.clauses.has(clauseAdopt) { // a read may cause it, and is no use of the context
+		return m.view.Header
+	}
 	same := ext.Config.equal(old.Config) && ext.TTLSeconds == old.TTLSeconds && string(ext.Metadata) == string(old.Metadata)
 	if !same || m.rules.Load() < RulesKeep {
 		return h
