@@ -141,17 +141,23 @@ func TestChangesWithdrawTheSummary(t *testing.T) {
 
 // The new version of an edited message has a seq beyond the summary, but stands at a covered place.
 func TestPurgeOfALaterVersionWithdrawsAWorkersSummary(t *testing.T) {
-	k := newKeeper(t, `{"policy":{"strategy":"manual"}}`)
-	for i := 1; i <= 6; i++ {
-		k.add(10, apiclient.Message(fmt.Sprint("m", i), [...]string{"assistant", "user"}[i%2], "Hi"))
-	}
-	k.Do("PUT", k.Base+"/messages/m2", `{"message":`+say("assistant", "SECRET")+`}`).Want(t, 200)
-	k.Do("POST", k.Base+"/messages/purge?seq=2", "").Want(t, 200, 202)
-	k.Post("/summaries", `{"through_seq":4,"messages":[`+say("user", "PARAPHRASE")+`]}`, 200)
+	for _, isReplaced := range []bool{false, true} {
+		k := newKeeper(t, `{"policy":{"strategy":"manual"}}`)
+		for i := 1; i <= 6; i++ {
+			k.add(10, apiclient.Message(fmt.Sprint("m", i), [...]string{"assistant", "user"}[i%2], "Hi"))
+		}
+		k.Do("PUT", k.Base+"/messages/m2", `{"message":`+say("assistant", "SECRET")+`}`).Want(t, 200)
+		k.Do("POST", k.Base+"/messages/purge?seq=2", "").Want(t, 200, 202)
+		k.Post("/summaries", `{"through_seq":4,"messages":[`+say("user", "PARAPHRASE")+`]}`, 200)
+		if isReplaced {
+			k.Do("PUT", k.Base+"/messages/m2", `{"message":`+say("assistant", "Redacted.")+`}`).Want(t, 200)
+		}
 
-	k.Do("POST", k.Base+"/messages/m2/purge", "").Want(t, 200, 202)
-	_, text := k.read("")
-	require.NotContains(t, text, "PARAPHRASE")
+		k.Do("POST", k.Base+"/messages/purge?seq=7", "").Want(t, 200, 202)
+		_, text := k.read("")
+		require.NotContains(t, text, "PARAPHRASE", "replaced: %v", isReplaced)
+		require.Contains(t, text, `"m1"`)
+	}
 }
 
 // Saving a whole reply, as to rate it, removes its earlier steps.
