@@ -48,7 +48,7 @@ type fileRetries struct {
 	newestOlder uint64
 	// sentAgain says that the newest question has a file that the model is remembered to reject.
 	sentAgain bool
-	// repeated says that a call was made again unchanged, after an error that has named a new file.
+	// repeated says that a call was made again unchanged, after an error that a new file may have caused.
 	repeated bool
 }
 
@@ -98,6 +98,9 @@ func (t *pendingTurn) withoutRejectedFiles(fields jsonscan.Fields, list string) 
 // fileWord matches an error that speaks of files.
 var fileWord = regexp.MustCompile(`(?i)\b(image|photo|audio|video|document|file|pdf|media|multimodal|download(ing)?)s?\b`)
 
+// downloadWord matches an error about the download of a file.
+var downloadWord = regexp.MustCompile(`(?i)\bdownload`)
+
 // dropBlamedFiles leaves out the older files that the error names, or all if it only speaks of files. It reports
 // whether another call is worthwhile. It comes before the blind retries, so that a file costs no reasoning.
 func (x *exchange) dropBlamedFiles() bool {
@@ -120,7 +123,8 @@ func (x *exchange) dropBlamedFiles() bool {
 	// The download of a new file may have failed only for a moment. A success without the older files would
 	// then blame those. They go only after a second error, since their number may lower the limit for each.
 	namesOnlyNew := len(named) == 0 && slices.ContainsFunc(newest, isNamed)
-	if namesOnlyNew && len(older) > 0 && !t.files.repeated {
+	mayBeNewDownload := len(named) == 0 && len(newest) > 0 && downloadWord.MatchString(blame.text)
+	if (namesOnlyNew || mayBeNewDownload) && len(older) > 0 && !t.files.repeated {
 		t.files.repeated = true
 		return true
 	}
@@ -141,7 +145,9 @@ func (x *exchange) dropBlamedFiles() bool {
 	if !x.dropFiles() {
 		return false
 	}
-	t.files.blamedBy = reason
+	if !namesOnlyNew { // otherwise one success is too little to blame the older files
+		t.files.blamedBy = reason
+	}
 	return true
 }
 

@@ -390,17 +390,34 @@ func TestErrorPageOfAProxyCostsNoFile(t *testing.T) {
 
 func TestSlowDownloadOfANewFileCostsNoOlderOne(t *testing.T) {
 	const old, slow = "https://files.invalid/old.png", "https://files.invalid/slow.png"
-	withGateway(t, nil, func(t *testing.T, g *rig) {
-		g.each("slow", func(g *rig, path, id string) {
-			c := g.chatWithImages(path, id, old)
-			g.Next(testnode.FailWith(400, `{"error":{"message":"Timeout while downloading `+slow+`."}}`))
-			for _, input := range []doc{withParts(imagePart(path, slow)), user("Compare them.")} {
-				res, _ := c.send(new(int), input)
-				require.Equal(t, http.StatusOK, res.Status, res.Text)
-				require.Contains(t, c.body(), old)
-				require.Contains(t, c.body(), slow)
-			}
+	for _, reason := range []string{"Timeout while downloading " + slow + ".", "Unable to download the file."} {
+		withGateway(t, nil, func(t *testing.T, g *rig) {
+			g.each("slow", func(g *rig, path, id string) {
+				c := g.chatWithImages(path, id, old)
+				g.Next(testnode.FailWith(400, `{"error":{"message":"`+reason+`"}}`))
+				for _, input := range []doc{withParts(imagePart(path, slow)), user("Compare them.")} {
+					res, _ := c.send(new(int), input)
+					require.Equal(t, http.StatusOK, res.Status, res.Text)
+					require.Contains(t, c.body(), old, reason)
+					require.Contains(t, c.body(), slow)
+				}
+			})
 		})
+	}
+}
+
+func TestOlderFilesReturnAfterTwoErrorsThatNameANewOne(t *testing.T) {
+	const old, slow = "https://files.invalid/old.png", "https://files.invalid/slow.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		c := g.chatWithImages(messages, "slow", old)
+		for range 2 {
+			g.Next(testnode.FailWith(400, `{"error":{"message":"Timeout while downloading `+slow+`."}}`))
+		}
+		for _, input := range []doc{withParts(imagePart(messages, slow)), user("Compare them.")} {
+			res, _ := c.send(new(int), input)
+			require.Equal(t, http.StatusOK, res.Status, res.Text)
+		}
+		require.Contains(t, c.body(), old)
 	})
 }
 
