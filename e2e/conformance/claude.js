@@ -58,16 +58,25 @@ await begun.append(key, transcript.slice(0, 2));
 await resumed.load(key);
 await createClient({ baseUrl }).conversation(await begun.contextId(key)).purge();
 const boundary = { type: 'system', subtype: 'compact_boundary', uuid: uuid(6), parentUuid: null };
+const subagent = { ...key, subpath: 'subagents/agent-1' };
+const task = { ...said('user', uuid(7), null, 'Look up the A-19.'), isSidechain: true };
 for (const running of [begun, resumed]) {
   for (const entry of [transcript[2], transcript[5], boundary]) {
     await assert.rejects(running.append(key, [entry]), { code: 'context_purged' });
     assert.equal(await running.load(key), null);
   }
+  // Nor does a subagent that it starts after the purge
+  for (const entry of [task, transcript[2]]) {
+    await assert.rejects(running.append(subagent, [entry]), { code: 'context_purged' });
+    assert.deepEqual(await running.listSubkeys(key), []);
+  }
 }
 // A new session may use its id
 await begun.append(key, transcript.slice(0, 2));
 await begun.append(key, transcript.slice(2));
+await begun.append(subagent, [task]);
 assert.deepEqual(await begun.load(key), transcript);
+assert.deepEqual(await begun.load(subagent), [task]);
 
 // Long keys, and more entries than a request takes
 const long = { projectKey: 'é'.repeat(200), sessionId, subpath: 'subagents/agent-1' };

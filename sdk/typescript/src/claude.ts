@@ -162,13 +162,12 @@ export class FastpacaSessionStore {
       if (!entry.uuid) this.unsure.set(entry, id);
     }
     const context = await this.client.context(await this.contextId(key));
-    const { projectKey, sessionId, subpath = '' } = key;
-    const metadata = { ...this.config.metadata, claude_project: projectKey, claude_session: sessionId, claude_subpath: subpath };
     // A transcript mirrors an agent that is already running, whatever its last entry is.
     await asBegunWork(context, async () => {
-      const settings = { ...this.config, metadata };
+      const settings = settingsFor(key, this.config);
       // A new session may use the id of a purged one.
       let continues = this.knownIds.has(context.id) && !entries.some(beginsTranscript);
+      if (!continues && key.subpath !== undefined) await this.checkSessionNotPurged(key);
       for (const batch of batches([...messages.values()].flatMap(split))) {
         await this.storeBatch(context, batch, settings, continues);
         this.noteKnown(context.id);
@@ -176,6 +175,16 @@ export class FastpacaSessionStore {
       }
     });
     for (const entry of entries) this.unsure.delete(entry);
+  }
+
+  /**
+   * Keeps a new subagent from storing a part of a purged session: its own id has no record of that purge.
+   * After an expiry, it creates the session's context, as the session's next entry would.
+   */
+  private async checkSessionNotPurged({ projectKey, sessionId }: SessionKey): Promise<void> {
+    const session = { projectKey, sessionId };
+    const id = await this.contextId(session);
+    if (this.knownIds.has(id)) await createForHistory(this.client, id, settingsFor(session, this.config));
   }
 
   /** Stores a batch. The rest of a transcript creates its context after an expiry, but not after a purge. */
@@ -233,6 +242,12 @@ export class FastpacaSessionStore {
     } while (cursor !== null);
     return contexts.filter(info => fields.every(([name, value]) => info.metadata[name] === value));
   }
+}
+
+/** Returns the settings of a transcript's context, with the metadata that lists find it by. */
+function settingsFor({ projectKey, sessionId, subpath = '' }: SessionKey, config: ContextConfig): ContextConfig {
+  const metadata = { ...config.metadata, claude_project: projectKey, claude_session: sessionId, claude_subpath: subpath };
+  return { ...config, metadata };
 }
 
 /** Reports whether an entry is the first of a conversation: a question without a parent, or a hook's output before it. */
