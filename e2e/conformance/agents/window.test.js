@@ -1,7 +1,7 @@
 // What the model gets and what is stored, when a run has the server's window before each call.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Agent, Runner, Usage, run, setTracingDisabled, tool } from '@openai/agents';
+import { Agent, Runner, Usage, hostedMcpTool, run, setTracingDisabled, tool } from '@openai/agents';
 import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
 import { z } from 'zod';
@@ -201,6 +201,21 @@ for (const [name, resume] of Object.entries({
   test(`an approval does not store a purged chat again, ${name}`, async () => {
     const { ask, chat, agent } = await setUp({ steps: 1 });
     agent.tools[0].needsApproval = async () => true;
+    const { state, interruptions } = await ask('go');
+    state.approve(interruptions[0]);
+    await chat.purge();
+    const session = new FastpacaSession({ baseUrl, sessionId: chat.id });
+    await assert.rejects(resume(agent, state, session), { code: 'context_purged' });
+    await assert.rejects(chat.info(), { code: 'context_not_found' });
+  });
+
+  test(`a hosted MCP approval does not store a purged chat again, ${name}`, async () => {
+    const { ask, chat, agent } = await setUp();
+    const providerData = { type: 'mcp_approval_request', id: 'mcpr_1', server_label: 'shop', name: 'refund', arguments: '{}' };
+    const request = { type: 'hosted_tool_call', id: 'mcpr_1', name: 'mcp_approval_request', status: 'completed', providerData };
+    const outputs = [request, said('Refunded.')];
+    agent.model.getResponse = async () => ({ usage: new Usage(), output: [outputs.shift()] });
+    agent.tools = [hostedMcpTool({ serverLabel: 'shop', serverUrl: 'https://shop.example', requireApproval: 'always' })];
     const { state, interruptions } = await ask('go');
     state.approve(interruptions[0]);
     await chat.purge();
