@@ -431,6 +431,22 @@ class Window(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(await self.session.get_items(), [GO])
         self.assertEqual((await self.chat.info())["token_budget"], 1000)
 
+    async def test_a_purge_before_the_first_model_call_does_not_create_the_chat_again(self):
+        async def purge(context, agent):
+            await self.chat.purge()
+            return "Be brief."
+
+        client = self.client.for_owner({"user": "u7"})
+        for budget in (None, 1000):
+            with self.subTest(budget=budget):
+                session = FastpacaSession(self.chat.id, client, budget_tokens=budget)
+                agent = self.agent(0).clone(instructions=purge)
+                with self.assertRaisesRegex(FastpacaError, "context_not_found"):
+                    await Runner.run(agent, "go", **session.run_options())
+                self.assertEqual(self.model.inputs, [])
+                with self.assertRaisesRegex(FastpacaError, "context_not_found"):
+                    await self.chat.info()
+
     async def test_an_approval_does_not_store_a_purged_chat_again(self):
         for options_of in (FastpacaSession.run_options, lambda session: {"session": session}):
             agent = self.agent(1)
