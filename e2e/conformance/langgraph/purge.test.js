@@ -1,16 +1,19 @@
 // A message that is purged while a run holds it in its state.
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, AIMessageChunk, HumanMessage, RemoveMessage, ToolMessage } from '@langchain/core/messages';
-import { Command, MessagesAnnotation, START, StateGraph, interrupt } from '@langchain/langgraph';
+import { Command, MemorySaver, MessagesAnnotation, START, StateGraph, interrupt } from '@langchain/langgraph';
 import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
+import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { all, chatGraph, client, contextOf, liveView, newThread, texts } from './rig.js';
+import { all, baseUrl, chatGraph, client, contextOf, liveView, newThread, texts } from './rig.js';
 
 /** Calls the tool twice, and then replies. */
 class Worker extends BaseChatModel {
@@ -192,4 +195,68 @@ test('a run and an update notice a purge after a garbage collection', async t =>
   });
   await graph.updateState(thread, { messages: 'Edit' });
   assert.deepEqual(texts(await liveView(saver, thread)), ['Yes.', 'Edit']);
+});
+
+/** Collects all idle threads, and lets their finalizers run. */
+async function collectThreads() {
+  for (let n = 0; n < 3; n++) await collectGarbage();
+}
+
+const outsideRuns = AsyncLocalStorage.snapshot();
+
+/** Returns a client whose connections do not keep the async context of a run, and with it the thread. */
+function detachedClient(windowCacheBytes = process.env.NO_CACHE ? 0 : undefined) {
+  return createClient({ baseUrl, windowCacheBytes, fetch: (...args) => outsideRuns(fetch, ...args) });
+}
+
+for (const collectsAfter of ['the question', 'the purge was seen', 'both']) {
+  test(`a saver that has seen a purge drops an exact copy, with a garbage collection after ${collectsAfter}`, async () => {
+    const [saver, thread] = [new FastpacaSaver({ client: detachedClient() }), newThread()];
+    let prompt;
+    const graph = chatGraph(saver, async ({ messages }, config) => {
+      prompt = texts(await saver.window(messages, config));
+      return { messages: new AIMessage('Yes.') };
+    });
+    const ask = (...messages) => graph.invoke({ messages }, structuredClone(thread));
+    const secret = () => new HumanMessage({ id: 'm1', content: 'secret' });
+    await ask(secret());
+    if (collectsAfter !== 'the purge was seen') await collectThreads();
+    await contextOf(saver, thread).purgeMessage('m1');
+    await ask('q2');
+    if (collectsAfter !== 'the question') await collectThreads();
+    await ask(secret(), 'q3');
+    assert.deepEqual(prompt, ['Yes.', 'q2', 'Yes.', 'q3']);
+    assert.deepEqual(texts(await liveView(saver, thread)), [...prompt, 'Yes.']);
+
+    // A later thread with this id knows nothing of the purge.
+    await collectThreads();
+    await contextOf(saver, thread).purge();
+    await ask(secret());
+    assert.deepEqual(prompt, ['secret']);
+  });
+}
+
+test('a saver keeps no text of an idle thread', async () => {
+  const [saver, thread] = [new FastpacaSaver({ client: detachedClient() }), newThread()];
+  const graph = chatGraph(saver);
+  await graph.invoke({ messages: 'secret' }, structuredClone(thread));
+  await collectThreads();
+  const kept = inspect(saver.threads, { depth: Infinity });
+  assert.match(kept, new RegExp(thread.configurable.thread_id));
+  assert.doesNotMatch(kept, /secret/);
+});
+
+test("the client's cache limits the idle threads of a saver with a custom serializer", async () => {
+  for (const [windowCacheBytes, isKept] of [[1 << 20, true], [10_000, false]]) {
+    const own = detachedClient(windowCacheBytes);
+    const [saver, thread] = [new FastpacaSaver({ client: own, serde: new MemorySaver().serde }), newThread()];
+    const graph = chatGraph(saver);
+    await graph.invoke({ messages: Array.from({ length: 20 }, () => 'word '.repeat(200)) }, structuredClone(thread));
+    const idle = new WeakRef(saver.thread(thread.configurable.thread_id, thread));
+    await collectThreads();
+    assert.equal(idle.deref() !== undefined, isKept);
+    await own.conversation(saver.contextId(thread.configurable.thread_id)).purge();
+    await collectThreads();
+    assert.equal(idle.deref(), undefined);
+  }
 });

@@ -1,21 +1,54 @@
 /** Recognizes purged messages, which a run in progress still has in its state. */
 import { sha256 } from '../adapters/common.js';
-import type { Entry } from './records.js';
+import type { LiveEntry } from './diff.js';
+import type { Entry, Packer } from './records.js';
+import { restoredKey } from './restored.js';
+
+/** An entry of an earlier live view. It may have `digests` in place of its keys. */
+export type SeenEntry = LiveEntry & { digests?: Promise<string[]> };
+
+/** Reports whether a copy of the entry can be recognized. Without an id, it cannot be told from a new message with the same text. */
+export function isRecognizable({ id, key, digests }: SeenEntry): boolean {
+  return Boolean(id) && (key !== undefined || digests !== undefined);
+}
 
 /** The purged messages of one thread. A key has the message's text, so only its digest is kept. */
 export class PurgedMessages {
   private readonly ids = new Set<string | undefined>();
   /** Each digest leads to those of all keys of its message. */
   private readonly digests = new Map<string, string[]>();
+  /** The last result of `withoutText`, by seq, so that each message is hashed once. */
+  private hashed = new Map<number, SeenEntry>();
 
-  /** Notes a message by its stored key and by those that it has once restored. A run may hold any of them. */
-  async add(key: string, ...restored: string[]): Promise<void> {
-    const { id } = JSON.parse(key) as Entry;
-    // Without an id, a purged message cannot be told from a new one with the same text.
-    if (!id) return;
-    this.ids.add(id);
-    const digests = await Promise.all([key, ...restored].map(sha256));
+  constructor(private readonly packer: Packer) {}
+
+  get size(): number {
+    return this.ids.size;
+  }
+
+  /** Notes that a recognizable entry was purged. */
+  async add(entry: SeenEntry): Promise<void> {
+    const digests = await this.digestsOf(entry);
+    this.ids.add(entry.id);
     for (const digest of digests) this.digests.set(digest, digests);
+  }
+
+  /** Returns the recognizable entries, with digests in place of their keys. */
+  withoutText(entries: readonly SeenEntry[]): SeenEntry[] {
+    const hashed = new Map<number, SeenEntry>();
+    for (const entry of entries.filter(isRecognizable)) {
+      const { seq, id } = entry;
+      hashed.set(seq, this.hashed.get(seq) ?? { seq, id, digests: this.digestsOf(entry) });
+    }
+    this.hashed = hashed;
+    return [...hashed.values()];
+  }
+
+  /** Returns the digests of a message's stored key and of those that it has once restored. A run may hold any of them. */
+  private async digestsOf({ key, storedKey = key, digests }: SeenEntry): Promise<string[]> {
+    if (digests) return digests;
+    const keys = new Set([storedKey!, key!, await restoredKey(key!, this.packer)]);
+    return Promise.all([...keys].map(sha256));
   }
 
   async forget(keys: readonly string[]): Promise<void> {

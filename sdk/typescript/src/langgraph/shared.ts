@@ -52,9 +52,15 @@ export class SharedThread {
   store(copy: ThreadCopy): void {
     const { slot, incarnation } = this;
     if (!slot || !incarnation) return;
-    let size = sizeOf(copy.latest);
-    for (const { key = '' } of copy.live) size += MESSAGE_OVERHEAD + 2 * key.length;
-    for (const { seqs } of copy.lists) size += 8 * seqs.length;
-    slot.set({ incarnation, copy }, size);
+    let characters = 0;
+    for (const { key = '' } of copy.live) characters += key.length;
+    slot.set({ incarnation, copy }, sizeOf(copy.latest) + sizeOfMessages(copy.live.length, characters, copy.lists));
   }
+}
+
+/** Estimates the memory of messages whose keys have so many characters in all, and of their lists. */
+export function sizeOfMessages(count: number, characters: number, lists: readonly List[]): number {
+  let size = MESSAGE_OVERHEAD * count + 2 * characters;
+  for (const { seqs } of lists) size += 8 * seqs.length;
+  return size;
 }
