@@ -11,12 +11,13 @@ from langchain.agents import create_agent
 from langchain.agents.middleware import wrap_model_call
 from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
+from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Command, interrupt
 from stage import URLS
 
 from fastpaca import Client
-from fastpaca.langgraph import FastpacaSaver
+from fastpaca.langgraph import FastpacaSaver, _traces
 
 
 class Worker(Model):
@@ -96,6 +97,65 @@ class Purge(unittest.TestCase):
         gc.collect()
         self.assertEqual(len(state.values["messages"]), 2)
         self.assertEqual(list(self.saver._threads.values()), [])
+
+    def test_an_exact_copy_is_dropped_after_a_garbage_collection(self):
+        config, prompts = new_thread(), []
+
+        def reply(state, config):
+            prompts.append([one.content for one in self.saver.window(state["messages"], config)])
+            return {"messages": [AIMessage("Yes.")]}
+
+        builder = StateGraph(MessagesState).add_node(reply).add_edge(START, "reply")
+        graph = builder.compile(checkpointer=self.saver)
+
+        def ask(*messages):
+            graph.invoke({"messages": [*messages]}, config)
+            gc.collect()
+            self.assertEqual(list(self.saver._threads.values()), [])
+
+        ask(HumanMessage("secret", id="m1"))
+        self.chat_of(config).purge_message("m1")
+        ask("q2")
+        ask(HumanMessage("secret", id="m1"), "q3")
+        self.assertEqual(prompts[-1], ["Yes.", "q2", "Yes.", "q3"])
+        live = [one["content"] for one in self.chat_of(config).messages(live=True)]
+        self.assertEqual(live, [*prompts[-1], "Yes."])
+
+        # A later thread with this id knows nothing of the purge.
+        self.chat_of(config).purge()
+        ask(HumanMessage("secret", id="m1"))
+        self.assertEqual(prompts[-1], ["secret"])
+
+    def test_traces_have_limits_and_no_text(self):
+        graph, traces = chat_graph(self.saver), self.saver._traces._by_name
+        with mock.patch.object(_traces, "THREADS_KEPT", 3):
+            for _ in range(4):
+                graph.invoke({"messages": ["secret"]}, new_thread())
+        self.assertEqual(len(traces), 3)
+        self.assertNotIn("secret", repr(traces))
+        with mock.patch.object(_traces, "MESSAGES_KEPT", 1):
+            graph.invoke({"messages": ["Hi"]}, new_thread())
+        self.assertEqual(len(traces), 1)
+
+    def test_a_copied_history_stores_each_message_once(self):
+        source, config = InMemorySaver(), new_thread()
+        for n in range(4):
+            chat_graph(source).invoke({"messages": [f"question {n}"]}, config)
+        history = list(source.list(config))
+        for order in (history, history[::-1]):
+            copy = new_thread()
+            for one in order:
+                place = {**copy["configurable"], "checkpoint_ns": ""}
+                if one.parent_config:
+                    place["checkpoint_id"] = one.parent_config["configurable"]["checkpoint_id"]
+                # Older messages leave the state, and so the live view.
+                values = {"messages": one.checkpoint["channel_values"].get("messages", [])[-2:]}
+                checkpoint = {**one.checkpoint, "channel_values": values}
+                self.saver.put({"configurable": place}, checkpoint, one.metadata, {})
+                gc.collect()
+            log = self.chat_of(copy).messages(live=False)
+            stored = [one for one in log if one["role"] != "langgraph" or "item" in one["id"]]
+            self.assertEqual(len(stored), 8)
 
     def test_an_update_does_not_store_it_again(self):
         config, graph = new_thread(), chat_graph(self.saver)
