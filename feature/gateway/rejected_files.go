@@ -124,7 +124,8 @@ func (x *exchange) dropBlamedFiles() bool {
 	// then blame those. They go only after a second error, since their number may lower the limit for each.
 	namesOnlyNew := len(named) == 0 && slices.ContainsFunc(newest, isNamed)
 	mayBeNewDownload := len(named) == 0 && len(newest) > 0 && downloadWord.MatchString(blame.text)
-	if (namesOnlyNew || mayBeNewDownload) && len(older) > 0 && !t.files.repeated {
+	suspectsNew := namesOnlyNew || mayBeNewDownload
+	if suspectsNew && len(older) > 0 && !t.files.repeated {
 		t.files.repeated = true
 		return true
 	}
@@ -145,7 +146,7 @@ func (x *exchange) dropBlamedFiles() bool {
 	if !x.dropFiles() {
 		return false
 	}
-	if !namesOnlyNew { // otherwise one success is too little to blame the older files
+	if !suspectsNew { // otherwise one success is too little to blame the older files
 		t.files.blamedBy = reason
 	}
 	return true

@@ -406,19 +406,21 @@ func TestSlowDownloadOfANewFileCostsNoOlderOne(t *testing.T) {
 	}
 }
 
-func TestOlderFilesReturnAfterTwoErrorsThatNameANewOne(t *testing.T) {
+func TestOlderFilesReturnAfterTwoFailedDownloadsBesideANewOne(t *testing.T) {
 	const old, slow = "https://files.invalid/old.png", "https://files.invalid/slow.png"
-	withGateway(t, nil, func(t *testing.T, g *rig) {
-		c := g.chatWithImages(messages, "slow", old)
-		for range 2 {
-			g.Next(testnode.FailWith(400, `{"error":{"message":"Timeout while downloading `+slow+`."}}`))
-		}
-		for _, input := range []doc{withParts(imagePart(messages, slow)), user("Compare them.")} {
-			res, _ := c.send(new(int), input)
-			require.Equal(t, http.StatusOK, res.Status, res.Text)
-		}
-		require.Contains(t, c.body(), old)
-	})
+	for _, reason := range []string{"Timeout while downloading " + slow + ".", "Unable to download the file."} {
+		withGateway(t, nil, func(t *testing.T, g *rig) {
+			c := g.chatWithImages(messages, "slow", old)
+			for range 2 {
+				g.Next(testnode.FailWith(400, `{"error":{"message":"`+reason+`"}}`))
+			}
+			for _, input := range []doc{withParts(imagePart(messages, slow)), user("Compare them.")} {
+				res, _ := c.send(new(int), input)
+				require.Equal(t, http.StatusOK, res.Status, res.Text)
+			}
+			require.Contains(t, c.body(), old, reason)
+		})
+	}
 }
 
 // Claude limits the size of each image once a request has many, and names the one that is too large.
