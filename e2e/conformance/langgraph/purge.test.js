@@ -236,6 +236,26 @@ for (const collectsAfter of ['the question', 'the purge was seen', 'both']) {
   });
 }
 
+test('what a saver knows of a purge does not apply to an imported thread', async () => {
+  const [saver, thread] = [new FastpacaSaver({ client: detachedClient() }), newThread()];
+  const graph = chatGraph(saver);
+  const ask = () => graph.invoke({ messages: new HumanMessage({ id: 'm1', content: 'secret' }) }, structuredClone(thread));
+  const context = contextOf(saver, thread);
+  await ask();
+  await context.purgeMessage('m1');
+  await graph.getState(structuredClone(thread));
+  await collectThreads();
+
+  // An import repeats the time of the creation.
+  const query = new URLSearchParams({ created_at: (await context.info()).created_at });
+  await context.purge();
+  const created = await fetch(`${baseUrl}/v1/contexts/${encodeURIComponent(context.id)}?${query}`, { method: 'PUT' });
+  assert.equal(created.status, 201);
+  for (const text of ['q1', 'q2']) await chatGraph(new FastpacaSaver({ client })).invoke({ messages: text }, structuredClone(thread));
+  await ask();
+  assert.deepEqual(texts(await liveView(saver, thread)).filter((_, n) => n % 2 === 0), ['q1', 'q2', 'secret']);
+});
+
 test('a saver keeps no text of an idle thread', async () => {
   const [saver, thread] = [new FastpacaSaver({ client: detachedClient() }), newThread()];
   const graph = chatGraph(saver);

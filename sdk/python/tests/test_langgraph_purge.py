@@ -126,6 +126,25 @@ class Purge(unittest.TestCase):
         ask(HumanMessage("secret", id="m1"))
         self.assertEqual(prompts[-1], ["secret"])
 
+    def test_a_trace_does_not_apply_to_an_imported_thread(self):
+        config, graph = new_thread(), chat_graph(self.saver)
+        chat, question = self.chat_of(config), HumanMessage("secret", id="m1")
+        graph.invoke({"messages": [question]}, config)
+        chat.purge_message("m1")
+        graph.get_state(config)
+        gc.collect()
+
+        # An import repeats the time of the creation.
+        created_at = chat.info()["created_at"]
+        chat.purge()
+        self.chat_of(config).put(created_at=created_at)
+        with Client(URLS[0]) as other:
+            for text in ("q1", "q2"):
+                chat_graph(FastpacaSaver(other)).invoke({"messages": [text]}, config)
+        graph.invoke({"messages": [question]}, config)
+        live = [one["content"] for one in self.chat_of(config).messages(live=True)]
+        self.assertEqual(live[::2], ["q1", "q2", "secret"])
+
     def test_traces_have_limits_and_no_text(self):
         graph, traces = chat_graph(self.saver), self.saver._traces._by_name
         with mock.patch.object(_traces, "THREADS_KEPT", 3):

@@ -8,6 +8,7 @@ const MAX_MESSAGES = 100_000;
 /** A thread after its last call. It has text only until the thread is collected. */
 export interface Trace {
   readonly createdAt: string;
+  readonly incarnation: string | undefined;
   readonly lastSeq: number;
   readonly purged: PurgedMessages;
   /** The last live view. Entries after `lastSeq` belong to a write that has failed. */
