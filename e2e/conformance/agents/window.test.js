@@ -198,15 +198,20 @@ for (const [name, resume] of Object.entries({
   'without runOptions': (agent, state, session) => run(agent, state, { session }),
   'in a stream': async (agent, state, session) => (await run(agent, state, session.runOptions({ stream: true }))).completed,
 })) {
-  test(`an approval does not store a purged chat again, ${name}`, async () => {
-    const { ask, chat, agent } = await setUp({ steps: 1 });
-    agent.tools[0].needsApproval = async () => true;
+  /** Runs the agent until it asks for an approval, purges the chat, and resumes. */
+  async function assertApprovalStoresNothing({ ask, chat, agent }) {
     const { state, interruptions } = await ask('go');
     state.approve(interruptions[0]);
     await chat.purge();
     const session = new FastpacaSession({ baseUrl, sessionId: chat.id });
     await assert.rejects(resume(agent, state, session), { code: 'context_purged' });
     await assert.rejects(chat.info(), { code: 'context_not_found' });
+  }
+
+  test(`an approval does not store a purged chat again, ${name}`, async () => {
+    const { ask, chat, agent } = await setUp({ steps: 1 });
+    agent.tools[0].needsApproval = async () => true;
+    await assertApprovalStoresNothing({ ask, chat, agent });
   });
 
   test(`a hosted MCP approval does not store a purged chat again, ${name}`, async () => {
@@ -216,12 +221,7 @@ for (const [name, resume] of Object.entries({
     const outputs = [request, said('Refunded.')];
     agent.model.getResponse = async () => ({ usage: new Usage(), output: [outputs.shift()] });
     agent.tools = [hostedMcpTool({ serverLabel: 'shop', serverUrl: 'https://shop.example', requireApproval: 'always' })];
-    const { state, interruptions } = await ask('go');
-    state.approve(interruptions[0]);
-    await chat.purge();
-    const session = new FastpacaSession({ baseUrl, sessionId: chat.id });
-    await assert.rejects(resume(agent, state, session), { code: 'context_purged' });
-    await assert.rejects(chat.info(), { code: 'context_not_found' });
+    await assertApprovalStoresNothing({ ask, chat, agent });
   });
 }
 
