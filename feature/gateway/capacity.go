@@ -61,10 +61,11 @@ type capacity struct {
 	suspectsExtras bool
 	// suspectsRoles says that the newest turn has needed a guessedRoles.
 	suspectsRoles bool
-	// files are those that it has rejected, or nil. suspectsFiles says that the newest turn has succeeded
-	// only without its older ones, after an error that did not speak of files.
-	files         *rejectedFiles
-	suspectsFiles bool
+	// files are those that it has rejected, or nil.
+	files *rejectedFiles
+	// lastSuspectFile is 0, unless the newest turn has succeeded only without its older files, after an
+	// error that may have had another cause. Then it is the hash of the last of them.
+	lastSuspectFile uint64
 }
 
 // lowestLimit returns the lower of the two limits, or 0 if neither is known.

@@ -38,7 +38,7 @@ func (m *models) get(key modelKey, listed uint64) capacity {
 			accepted: model.accepted, suspected: model.suspected, longestReply: model.longestReply,
 			suspectsAltered: model.suspectsAltered, suspectsExtras: model.suspectsExtras,
 			concessions: model.concessions, conceded: model.conceded,
-			suspectsRoles: model.suspectsRoles, files: model.files, suspectsFiles: model.suspectsFiles,
+			suspectsRoles: model.suspectsRoles, files: model.files, lastSuspectFile: model.lastSuspectFile,
 		}
 	}
 	if time.Since(model.conceded) > limitLife {

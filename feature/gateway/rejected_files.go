@@ -133,8 +133,8 @@ func (x *exchange) dropBlamedFiles() bool {
 	if !speaksOfFiles {
 		return false
 	}
-	if len(named) == 0 { // the files that have never had a reply are the first suspects
-		named = slices.DeleteFunc(older, func(f file) bool { return !t.question.isEarlier(f) })
+	if len(named) == 0 {
+		named = t.suspectFiles(older)
 	}
 	if len(named) > 0 && len(t.files.named)+len(named) <= maxRejectedFiles && t.files.namedRetries < maxNamedRetries {
 		t.files.namedRetries++
@@ -150,6 +150,17 @@ func (x *exchange) dropBlamedFiles() bool {
 		t.files.blamedBy = reason
 	}
 	return true
+}
+
+// suspectFiles returns those of the older files that go first after an error that names none.
+func (t *pendingTurn) suspectFiles(older []file) []file {
+	unanswered := slices.DeleteFunc(slices.Clone(older), func(f file) bool { return !t.question.isEarlier(f) })
+	if len(unanswered) > 0 || t.model.lastSuspectFile == 0 {
+		return unanswered
+	}
+	// The previous turn has succeeded without these, and with all later ones.
+	last := slices.IndexFunc(older, func(f file) bool { return f.hash() == t.model.lastSuspectFile })
+	return older[:last+1]
 }
 
 // dropFailedFiles follows an overflow, which a long PDF may have caused for its own question already. It reports
@@ -219,8 +230,11 @@ func (t *pendingTurn) learnFiles(model *capacity, now time.Time) {
 	// After a cut, any message may have been the cause.
 	neededAll := t.files.dropsAll && t.filesLeftOut > 0 && t.cuts == 0
 	// An error that does not speak of files may be a passing fault, so it takes two turns in a row.
-	confirmed := neededAll && (t.files.blamedBy != "" || model.suspectsFiles)
-	model.suspectsFiles = neededAll && !confirmed
+	confirmed := neededAll && (t.files.blamedBy != "" || model.lastSuspectFile != 0)
+	model.lastSuspectFile = 0
+	if neededAll && !confirmed {
+		model.lastSuspectFile = t.files.newestOlder
+	}
 	named := slices.Concat(learned.named, t.files.named)
 	switch {
 	case confirmed:

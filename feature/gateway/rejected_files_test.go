@@ -423,6 +423,25 @@ func TestOlderFilesReturnAfterTwoFailedDownloadsBesideANewOne(t *testing.T) {
 	}
 }
 
+func TestNewFilesStayBesideAnExpiredOneThatNoErrorNames(t *testing.T) {
+	const expired, first, second = "https://files.invalid/expired.png", "https://files.invalid/1.png", "https://files.invalid/2.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for n, followUp := range []doc{user("What is it?"), withParts(imagePart(messages, second))} {
+			g.Intercept(nil)
+			c := g.chatWithImages(messages, fmt.Sprint("expired", n), expired)
+			rejections := g.rejectFile(messages, expired, rejection{status: 400, text: "Unable to download the file."})
+			var failedCalls int
+			for _, input := range []doc{withParts(imagePart(messages, first)), followUp, user("Go on.")} {
+				res, failed := c.send(rejections, input)
+				require.Equal(t, http.StatusOK, res.Status, res.Text)
+				require.Contains(t, c.body(), first)
+				failedCalls = failed
+			}
+			require.Zero(t, failedCalls, "the third turn remembers the expired file")
+		}
+	})
+}
+
 // Claude limits the size of each image once a request has many, and names the one that is too large.
 func TestOlderFilesMakeRoomForANewOneThatIsNamed(t *testing.T) {
 	const old, large = "https://files.invalid/old.png", "https://files.invalid/large.png"
