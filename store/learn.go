@@ -1,7 +1,6 @@
 package store
 
 import (
-	"path"
 	"strings"
 
 	"github.com/fastpaca/context-store/internal/models"
@@ -103,7 +102,7 @@ func (op *Op) learnFromRecord(model string) {
 	}
 	name := models.Estimator(model)
 	// Unlike "openai", this name has the model's price of a photo. If it were cut, it might name no model.
-	base := path.Base(model)
+	base := models.WithoutRoute(model)
 	exact := "tiktoken:" + base
 	if models.TiktokenEncoding(base) != "" && len(state.LearnedPrefix+exact) <= state.EstimatorMax {
 		name = exact

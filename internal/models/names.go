@@ -24,7 +24,7 @@ func Lookup(name string) Model {
 
 // baseOf returns the model that a name such as "ft:gpt-4.1:acme:like-claude:id" was tuned from, or name.
 func baseOf(name string) string {
-	tuned, isTuned := strings.CutPrefix(withoutRoute(name), "ft:")
+	tuned, isTuned := strings.CutPrefix(WithoutRoute(name), "ft:")
 	if !isTuned {
 		return name
 	}
@@ -32,8 +32,8 @@ func baseOf(name string) string {
 	return base
 }
 
-// withoutRoute removes a prefix such as "openrouter/openai/".
-func withoutRoute(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
+// WithoutRoute removes a prefix such as "openrouter/openai/".
+func WithoutRoute(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
 
 func lookupBase(name string) Model {
 	for _, f := range familyWords {
@@ -50,7 +50,7 @@ func lookupBase(name string) Model {
 		}
 		return Model{Family: f.family, Images: f.family.Images()}
 	}
-	series, _, _ := strings.Cut(withoutRoute(name), "-")
+	series, _, _ := strings.Cut(WithoutRoute(name), "-")
 	if slices.Contains(reasoningSeries, series) {
 		// Without a Family, their contexts get the server's estimator, whose default is exact for them.
 		return Model{Images: olderGPTImages, Cache: CachePrefix}
