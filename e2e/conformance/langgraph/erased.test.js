@@ -12,7 +12,7 @@ import { loadChat, saveChat } from '@fastpaca/fastpaca/ai';
 import { FastpacaSessionStore } from '@fastpaca/fastpaca/claude';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
-import { all, baseUrl, chatGraph, client, contextOf, newThread, texts } from './rig.js';
+import { all, baseUrl, chatGraph, client, contextOf, newThread, recreate, texts } from './rig.js';
 
 const ERASED = { code: 'context_not_found', message: /deleted or has expired during this run/ };
 const DURABILITIES = ['sync', 'async', 'exit'];
@@ -97,6 +97,14 @@ test('the new thread has the version that the run expects', async () => {
     while ((await context.info()).version < version) await context.append({ role: 'user', content: 'Hello' });
   });
   assert.deepEqual(new Set(texts(await all(context.messages({ view: 'log' })))), new Set(['Hello']));
+});
+
+test('an import repeats the time of the creation', async () => {
+  const thread = newThread();
+  const context = contextOf(saver, thread);
+  await ask('SECRET', thread);
+  await failRun(thread, () => recreate(context));
+  assert.deepEqual(await ask('new', thread), ['new', '1 messages']);
 });
 
 test('the first run of a thread', async () => {

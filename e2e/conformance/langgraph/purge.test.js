@@ -13,7 +13,7 @@ import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
 import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { all, baseUrl, chatGraph, client, contextOf, liveView, newThread, texts } from './rig.js';
+import { all, baseUrl, chatGraph, client, contextOf, liveView, newThread, recreate, texts } from './rig.js';
 
 /** Calls the tool twice, and then replies. */
 class Worker extends BaseChatModel {
@@ -246,11 +246,7 @@ test('what a saver knows of a purge does not apply to an imported thread', async
   await graph.getState(structuredClone(thread));
   await collectThreads();
 
-  // An import repeats the time of the creation.
-  const query = new URLSearchParams({ created_at: (await context.info()).created_at });
-  await context.purge();
-  const created = await fetch(`${baseUrl}/v1/contexts/${encodeURIComponent(context.id)}?${query}`, { method: 'PUT' });
-  assert.equal(created.status, 201);
+  await recreate(context);
   for (const text of ['q1', 'q2']) await chatGraph(new FastpacaSaver({ client })).invoke({ messages: text }, structuredClone(thread));
   await ask();
   assert.deepEqual(texts(await liveView(saver, thread)).filter((_, n) => n % 2 === 0), ['q1', 'q2', 'secret']);

@@ -1,4 +1,5 @@
 // Graphs and helpers for the tests of the LangGraph saver.
+import assert from 'node:assert/strict';
 import { AIMessage, ToolMessage } from '@langchain/core/messages';
 import { MessagesAnnotation, START, StateGraph } from '@langchain/langgraph';
 import { createClient } from '@fastpaca/fastpaca';
@@ -38,4 +39,12 @@ export function random(seed) {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
     return Math.floor((state / 2 ** 32) * n);
   };
+}
+
+/** Replaces a context by an empty one with the same time of creation, as an import does. */
+export async function recreate(context) {
+  const query = new URLSearchParams({ created_at: (await context.info()).created_at });
+  await context.purge();
+  const created = await fetch(`${baseUrl}/v1/contexts/${encodeURIComponent(context.id)}?${query}`, { method: 'PUT' });
+  assert.equal(created.status, 201);
 }

@@ -112,6 +112,16 @@ class Erased(unittest.TestCase):
         self.fail_run(start_over)
         self.assertEqual({one.get("content") for one in self.chat.messages(live=False)}, {"Hello"})
 
+    def test_an_import_repeats_the_time_of_the_creation(self):
+        def replace():
+            created_at = self.chat.info()["created_at"]
+            self.chat.purge()
+            self.chat.put(created_at=created_at)
+
+        self.ask("SECRET")
+        self.fail_run(replace)
+        self.assertEqual(self.ask("new"), ["new", "Yes."])
+
     def test_the_first_run_of_a_thread(self):
         self.fail_run(self.chat.purge)
         self.assert_missing()

@@ -13,10 +13,10 @@ import { FastpacaError } from '../errors.js';
 /** A symbol is copied with the config, but reaches neither JSON nor traces. */
 const RUN = Symbol('run of FastpacaSaver');
 
-/** No thread has this `created_at`. */
+/** No thread has this identity. */
 const NEVER_CREATED = 'never';
 
-const THREAD_ERASED = 'the thread was deleted or has expired during this run, which stores nothing more; the next run starts with an empty thread';
+const THREAD_ERASED = 'the thread was deleted or has expired during this run, which stores nothing more; a new run may use its id';
 
 /** The thread that a run has seen no longer exists. Another attempt cannot succeed. */
 export class ThreadErased extends FastpacaError {
@@ -29,8 +29,8 @@ export class ThreadErased extends FastpacaError {
 export class Run {
   /** The number of messages that the root graph had when the run began. Infinity if its checkpoint does not say. */
   knownMessages = Infinity;
-  /** That of the thread which it has read or written, if any. */
-  private createdAt: string | undefined;
+  /** The identity of the thread which it has read or written, if any. */
+  private seenThread: string | undefined;
 
   constructor(
     readonly contextId: string,
@@ -38,18 +38,18 @@ export class Run {
   ) {}
 
   /** Ties the run to the first thread that it sees. */
-  noteThread(createdAt: string | undefined): void {
-    this.createdAt ??= createdAt;
+  noteThread(identity: string | undefined): void {
+    this.seenThread ??= identity;
   }
 
   /** Ties the run to a thread that was erased before the run could read it. */
   noteErased(): void {
-    this.createdAt = NEVER_CREATED;
+    this.seenThread = NEVER_CREATED;
   }
 
-  /** `createdAt` is that of the thread which has the id now, if any. */
-  hasLostThread(createdAt: string | undefined): boolean {
-    return this.createdAt !== undefined && this.createdAt !== createdAt;
+  /** `identity` is that of the thread which has the id now, if any. */
+  hasLostThread(identity: string | undefined): boolean {
+    return this.seenThread !== undefined && this.seenThread !== identity;
   }
 }
 

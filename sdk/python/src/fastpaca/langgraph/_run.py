@@ -26,7 +26,7 @@ _KEY = "__pregel_fastpaca_run"
 
 THREAD_ERASED = (
     "the thread was deleted or has expired during this run, which stores nothing more;"
-    " the next run starts with an empty thread"
+    " a new run may use its id"
 )
 
 #: The runs that the `metadata` of a config names.
@@ -42,8 +42,8 @@ class Run:
 
     def __init__(self, context_id: str) -> None:
         self.context_id = context_id
-        #: That of the thread which it has read or written, if any.
-        self.created_at: str | None = None
+        #: The identity of the thread which it has read or written, if any.
+        self.seen_thread: str | None = None
         #: The number of messages that the root graph had when the run began, if that is known.
         self.known_messages: float = math.inf
         #: The highest id of a root checkpoint for which it has stored writes, or has tried to.
@@ -57,13 +57,13 @@ class Run:
         #: meanwhile. Only that state can tell which of the run's messages were purged.
         self.thread: object = None
 
-    def note_thread(self, created_at: str | None) -> None:
+    def note_thread(self, identity: str | None) -> None:
         """Ties the run to the first thread that it sees."""
-        self.created_at = self.created_at or created_at
+        self.seen_thread = self.seen_thread or identity
 
-    def has_lost_thread(self, created_at: str | None) -> bool:
-        """`created_at` is that of the thread which has the id now, or None."""
-        return self.created_at not in (None, created_at)
+    def has_lost_thread(self, identity: str | None) -> bool:
+        """`identity` is that of the thread which has the id now, or None."""
+        return self.seen_thread not in (None, identity)
 
 
 def run_of(config: RunnableConfig, context_id: str) -> Run | None:
