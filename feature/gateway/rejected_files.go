@@ -134,7 +134,7 @@ func (x *exchange) dropBlamedFiles() bool {
 		return false
 	}
 	if len(named) == 0 {
-		named = t.suspectFiles(older)
+		named = t.suspectFiles(older, newest)
 	}
 	if len(named) > 0 && len(t.files.named)+len(named) <= maxRejectedFiles && t.files.namedRetries < maxNamedRetries {
 		t.files.namedRetries++
@@ -153,14 +153,19 @@ func (x *exchange) dropBlamedFiles() bool {
 }
 
 // suspectFiles returns those of the older files that go first after an error that names none.
-func (t *pendingTurn) suspectFiles(older []file) []file {
+func (t *pendingTurn) suspectFiles(older, newest []file) []file {
 	unanswered := slices.DeleteFunc(slices.Clone(older), func(f file) bool { return !t.question.isEarlier(f) })
 	if len(unanswered) > 0 || t.model.lastSuspectFile == 0 {
 		return unanswered
 	}
 	// The previous turn has succeeded without these, and with all later ones.
 	last := slices.IndexFunc(older, func(f file) bool { return f.hash() == t.model.lastSuspectFile })
-	return older[:last+1]
+	// A file that was attached again is no suspect: its hash would take the later copy too.
+	isLater := map[uint64]bool{}
+	for _, f := range slices.Concat(older[last+1:], newest) {
+		isLater[f.hash()] = true
+	}
+	return slices.DeleteFunc(slices.Clone(older[:last+1]), func(f file) bool { return isLater[f.hash()] })
 }
 
 // dropFailedFiles follows an overflow, which a long PDF may have caused for its own question already. It reports

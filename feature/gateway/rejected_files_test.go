@@ -442,6 +442,20 @@ func TestNewFilesStayBesideAnExpiredOneThatNoErrorNames(t *testing.T) {
 	})
 }
 
+func TestFileThatIsAttachedAgainIsNoSuspect(t *testing.T) {
+	const expired, good, next = "https://files.invalid/expired.png", "https://files.invalid/good.png", "https://files.invalid/next.png"
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		c := g.chatWithImages(messages, "again", expired, good)
+		rejections := g.rejectFile(messages, expired, rejection{status: 400, text: "Unable to download the file."})
+		for _, input := range []doc{withParts(imagePart(messages, next)), withParts(imagePart(messages, good)), user("Compare them.")} {
+			res, _ := c.send(rejections, input)
+			require.Equal(t, http.StatusOK, res.Status, res.Text)
+		}
+		require.Contains(t, c.body(), good)
+		require.Contains(t, c.body(), next)
+	})
+}
+
 // Claude limits the size of each image once a request has many, and names the one that is too large.
 func TestOlderFilesMakeRoomForANewOneThatIsNamed(t *testing.T) {
 	const old, large = "https://files.invalid/old.png", "https://files.invalid/large.png"
