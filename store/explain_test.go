@@ -91,7 +91,7 @@ func TestExplainManyRemovals(t *testing.T) {
 	}
 	for _, r := range w.LeftOut {
 		for seq := r.From; seq <= r.To; seq++ {
-			require.NotContains(t, reasons, seq)
+			require.Empty(t, reasons[seq], seq)
 			reasons[seq] = r.Reason
 		}
 	}

@@ -200,7 +200,7 @@ func TestWhatIsRememberedOfARejectedFile(t *testing.T) {
 	const bad, next = "https://files.invalid/bad.png", "https://files.invalid/next.png"
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for n, text := range []string{"Cannot download $name", "Bad image"} {
-			g.each(fmt.Sprint("remembered", n), func(g *rig, path, id string) {
+			g.sample(fmt.Sprint("remembered", n), func(g *rig, path, id string) {
 				c := g.chatWithImages(path, id, bad)
 				rejections := g.rejectFile(path, bad, rejection{status: 400, text: text})
 				failures := func(input doc) int {

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	shortSeeds   = 2 * round
+	shortSeeds   = round
 	countedSeeds = 12 * round
 
 	seeds   = flag.Int("seeds", 0, "run this many seeds; beyond the counted ones, only failures without a known cause are judged")

@@ -8,9 +8,10 @@ import (
 
 // InFakeTime is synctest.Test for code that keeps channels or timers in a sync.Pool.
 func InFakeTime(t *testing.T, test func(t *testing.T)) {
-	if Race {
-		// All timers of a bubble share one context of the race detector, which crashes if two
-		// threads run timers at once (runtime.timer.unlockAndRun in Go 1.26).
+	// All timers of a bubble share one context of the race detector, which crashes if two threads
+	// run timers at once (runtime.timer.unlockAndRun in Go 1.26). Under -short, one thread saves
+	// the CPU that others would spend on waking each other. The full tests keep them all.
+	if Race || testing.Short() {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	emptyPools()
