@@ -47,6 +47,8 @@ func teach(g *httpdtest.Rig, steps string) string {
 
 func TestContextLearnsItsEstimator(t *testing.T) {
 	longRoute, longName := strings.Repeat("proxy/", 9), strings.Repeat("azure-", 9)
+	c := httpdtest.NewCluster(t, 2, learning) // one for all cases, since each server builds a tokenizer's tables
+	c.Routers[1].Follows.Store(true)
 	for steps, want := range map[string]string{
 		"append":                                      "",
 		"turn ai-sdk":                                 "",
@@ -77,9 +79,8 @@ func TestContextLearnsItsEstimator(t *testing.T) {
 	} {
 		// A follower reads windows itself, and forwards writes.
 		for node := range 2 {
-			c := httpdtest.NewCluster(t, 2, learning)
-			c.Routers[1].Follows.Store(true)
 			require.Equal(t, want, teach(c.Nodes[node], steps), "%s, on node %d", steps, node)
+			c.Nodes[node].OK(202, "POST", "/v1/contexts/c/purge", "")
 		}
 	}
 	require.Empty(t, teach(httpdtest.New(t), "turn anthropic; reply claude-opus-5"), "the operator has chosen")
