@@ -11,17 +11,18 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/testkit/ringtest"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/stretchr/testify/require"
 )
 
-// One writer and several readers in parallel on the same log, for 3 s (1 s under -short), or for as long as RING_STRESS says
+// One writer and several readers in parallel on the same log, for 3 s (1 s in make test), or for as long as RING_STRESS says
 // (RING_STRESS=2m go test -race -run Stress ./ring). More threads than cores, so that the operating system stops some
 // of them in the middle of a Publish.
 //
 // Everything a reader sees is a function of the version, so that a mix of two versions shows.
 func TestStress(t *testing.T) {
 	limit := 3 * time.Second
-	if testing.Short() {
+	if testing.Short() && !suite.Race {
 		limit = time.Second
 	}
 	if s := os.Getenv("RING_STRESS"); s != "" {

@@ -90,6 +90,7 @@ func TestExplainManyRemovals(t *testing.T) {
 		reasons[m.Seq] = "sent"
 	}
 	for _, r := range w.LeftOut {
+		require.NotEmpty(t, r.Reason)
 		for seq := r.From; seq <= r.To; seq++ {
 			require.Empty(t, reasons[seq], seq)
 			reasons[seq] = r.Reason
