@@ -114,9 +114,12 @@ E2E_PKGS := $(CLIENT_PKGS) $(BINARY_PKGS) ./deploy
 TOOL_PKGS := ./bench/... ./jepsen/... ./internal/testkit/suite/... ./tokenize/internal/vocabgen ./cmd/lint
 # Some tests of these need Postgres or S3.
 ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
-# These run whole clusters in one process, and have 16 shards also in test-mac and test-race. The first
+# These run whole clusters in one process, and have 16 shards also in test-mac. The first
 # mostly waits, which the others make use of.
 FEW_SHARDS := ./cmd/fastpaca/node/... ./cluster ./shard ./feature/gateway/tests ./feature/gateway ./feature/owners
+# These test what a chat holds, which is the same in every shard. They have 16 shards in every tier:
+# in fake time, 256 idle ones take most of the CPU.
+CHAT_PKGS := ./feature/gateway/tests ./feature/gateway/chatsim ./feature/owners ./store/...
 # Adds the tests that compare the tokenizer with a library that is slow to compile.
 ORACLE := -tags oracle
 # Every package runs under the race detector unless it is named here, because it only drives other
@@ -159,16 +162,19 @@ test-mac: $(REPORTER) ## on Linux, the short tests of the packages that differ o
 # test-e2e also runs these at full size, so .ci/run sets E2E_FOLLOWS to run them only there.
 FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./bench/scale ./cmd/fastpaca
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards, and those of the command line, the tokenizer's oracle and our tools
-	@$(STATIC) $(call go-test,$@) -p 4 $(ORACLE) ./httpd $(if $(E2E_FOLLOWS),$(filter-out ./cmd/%,$(FEW_SHARDS)),$(FEW_SHARDS)) \
-	  $(call except,$(E2E_PKGS) $(if $(E2E_FOLLOWS),$(FULL_IN_E2E)))
+	@failed=0; $(STATIC) $(call go-test,$@-chats) -p 3 -tags fewshards $(CHAT_PKGS) || failed=1; \
+	  $(STATIC) $(call go-test,$@) -p 4 $(ORACLE) ./cluster ./httpd ./shard ./jepsen/inputs \
+	    $(call except,$(E2E_PKGS) $(CHAT_PKGS) $(if $(E2E_FOLLOWS),$(FULL_IN_E2E))) && exit $$failed
 
 test-race: race-most race-few race-all-shards race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
 
+# The detector slows idle shards most, so each package with nodes in its own process has 16.
+RACE_FEW := $(FEW_SHARDS) ./httpd ./archive/tests ./cluster/backup ./store/tests ./store/turn/tests ./feature/fork
 race-most: build $(REPORTER)
-	@$(call race-test,$@) -p 3 $(ORACLE) ./httpd ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
+	@$(call race-test,$@) -p 3 $(ORACLE) ./bench ./client/... ./e2e/transport $(call except,$(NO_RACE) $(RACE_FEW))
 
 race-few: build $(REPORTER)
-	@$(call race-test,$@) -p 3 -tags fewshards $(FEW_SHARDS)
+	@$(call race-test,$@) -p 3 -tags fewshards $(RACE_FEW)
 
 # The tests that the last race-few has skipped because they need 256 shards, also if it failed.
 race-all-shards: build $(REPORTER)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 func claudeCodeSession(t *testing.T) *timedChat {
@@ -81,6 +83,7 @@ func agentRun(r *billRun, steps int, pause time.Duration) *timedChat {
 }
 
 func TestWindowsOfRivals(t *testing.T) {
+	suite.Sequential(t)
 	// The tokens of the windows after 6 and after 10 steps.
 	want := map[string][]int{
 		"whole history, no breakpoints": {121_000, 201_000},

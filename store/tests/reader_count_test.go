@@ -12,6 +12,7 @@ import (
 
 	"github.com/fastpaca/context-store/httpd/httpdtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -93,6 +94,7 @@ func (c *thinkingChat) turn() (isCached bool) {
 }
 
 func TestUpgradeInMidConversationCostsOneCut(t *testing.T) {
+	suite.Sequential(t)
 	const turns = 120
 	misses := func(upgradeAt int) (n int) {
 		chat := thinkingChat{g: httpdtest.NewAt(t, state.RulesWindows-1, learning)}
