@@ -116,3 +116,18 @@ func TestNamedLimitHoldsBelowTheTrigger(t *testing.T) {
 		}
 	}
 }
+
+func TestPinnedQuestionGetsNoLaterReply(t *testing.T) {
+	for limit := range uint32(6) {
+		for _, strategy := range []state.Strategy{state.LastN, state.SkipParts} {
+			policy := state.Policy{Strategy: strategy, Limit: 5 + limit, LimitHolds: true, Retention: state.Retention{First: 1}}
+			k := newTalk(t, settings(100_000, state.Policy{Strategy: state.Manual}))
+			k.say("Q1 R1" + strings.Repeat(" Q R R", 10) + " Q")
+			k.put(settings(100_000, policy))
+			for _, word := range strings.Fields("R Q R R Q R Q") {
+				require.Equal(t, "Q1 - Q", k.beginning(k.view(), 3), "limit %d, before %s", policy.Limit, word)
+				k.say(word)
+			}
+		}
+	}
+}

@@ -42,14 +42,28 @@ func (t Tally) Newest(limit int, saved Saved) ring.Window {
 	}
 	var room [keptUsual]int
 	question := w.flaggedBefore(c.start, ring.FlagBegins)
-	if question >= 0 && w.hasSteps(question) && !slices.Contains(w.appendPins(room[:0], user), question) {
+	pins := w.appendPins(room[:0], user)
+	switch {
+	case question < 0 || slices.Contains(pins, question):
+	case w.hasSteps(question):
 		// The question takes the place of one more message.
 		c.start = w.stepAfter(start+1, w.fixed, user)
 		if !w.is(c.start, ring.FlagBegins) {
 			c.question = question
 		}
+	case w.PinsExchange && len(pins) > 0:
+		// The rest of the exchange goes too, or it would read as the reply to a pinned question.
+		c.start = w.nextQuestion(c.start, user)
 	}
 	return w.apply(c, user)
+}
+
+// nextQuestion returns the first position from start on that begins an exchange, at most user. It gives up after scanMax.
+func (w *walk) nextQuestion(start, user int) int {
+	for left := scanMax; start < user && left > 0 && !w.is(start, ring.FlagBegins); left-- {
+		start = w.s.Up(start + 1)
+	}
+	return start
 }
 
 // Grid describes the lines at which the policy "budget" cuts. They lie at the multiples of Step in
@@ -114,9 +128,7 @@ func (w *walk) inEarlierExchange(at, user int) cut {
 		if (question >= 0 || w.s.Summary > 0) && w.hasSteps(max(question, w.fixed)) {
 			start = w.stepAfter(start, max(question+1, w.fixed), user)
 		} else {
-			for left := scanMax; start < user && left > 0 && !w.is(start, ring.FlagBegins); left-- {
-				start = w.s.Up(start + 1)
-			}
+			start = w.nextQuestion(start, user)
 		}
 	}
 	// Reads keep the question of an exchange with tool steps, however far back it is.
