@@ -6,9 +6,15 @@ import (
 )
 
 // Union returns the seqs of both lists, whose ranges ascend, as the fewest ranges.
-func Union(a, b []Range) (all []Range) {
-	list := slices.Concat(a, b)
+func Union(a, b []Range) []Range {
+	// The copy is for a context, which may keep a short union of many ranges for good.
+	return slices.Clone(Merge(slices.Concat(a, b)))
+}
+
+// Merge returns the seqs of list as the fewest ranges, which ascend. It overwrites list.
+func Merge(list []Range) []Range {
 	slices.SortFunc(list, func(x, y Range) int { return cmp.Compare(x.From, y.From) })
+	all := list[:0]
 	for _, r := range list {
 		if n := len(all); n > 0 && r.From <= all[n-1].To+1 {
 			all[n-1].To = max(all[n-1].To, r.To)
@@ -20,7 +26,10 @@ func Union(a, b []Range) (all []Range) {
 }
 
 // Without returns the seqs of list that are not in gone.
-func Without(list, gone []Range) (left []Range) {
+func Without(list, gone []Range) []Range { return AppendWithout(nil, list, gone) }
+
+// AppendWithout appends the result of Without to left, which shares no memory with the other lists.
+func AppendWithout(left, list, gone []Range) []Range {
 	for _, r := range list {
 		i, _ := slices.BinarySearchFunc(gone, r.From, func(g Range, seq uint64) int { return cmp.Compare(g.To, seq) })
 		for ; i < len(gone) && gone[i].From <= r.To; i++ {

@@ -4,6 +4,7 @@
 // time. Unlike times, counts do not depend on the machine. It ships nothing.
 //
 // TestRoundTrips runs three whole nodes in fake time, and has its counts in its own table.
+// TestGatewayTurnAllocatesLittle runs one, and limits the bytes.
 //
 // After a deliberate change, record the new counts and give the reason in the commit message:
 //

@@ -45,9 +45,16 @@ type transports struct {
 
 func newTransports(cfg Config) *transports {
 	t := &transports{}
-	dial := t.dial
+	connect := t.dial
 	if cfg.Dial != nil {
-		dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.Dial(ctx, addr) }
+		connect = cfg.Dial
+	}
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		c, err := connect(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		return uploadConn{c}, nil
 	}
 	common := func() *http.Transport {
 		return &http.Transport{
@@ -79,9 +86,9 @@ func newTransports(cfg Config) *transports {
 }
 
 // dial connects to the provider or a proxy. TLS and HTTP run on top of the result.
-func (t *transports) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (t *transports) dial(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	c, err := dialer.DialContext(ctx, network, address)
+	c, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

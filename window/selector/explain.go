@@ -37,6 +37,13 @@ type Past struct {
 	Purged     []ring.Range
 }
 
+// explaining is the working memory of Explain.
+type explaining struct {
+	rest        []ring.Range // the missing messages without a reason so far
+	left, taken []ring.Range // rest, as one reason splits it
+	listed      []ring.Range
+}
+
 // Explain returns the messages of the log that are not among those served, a part of the window w.
 // It costs as much as the whole window and, with listEdited, one pass over the edits. Without that, any
 // range may span messages that are not in the live view; with it, only an old one. s is working memory.
@@ -45,16 +52,19 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, past
 	if last == 0 {
 		return nil
 	}
-	rest := ring.Without([]ring.Range{{From: 1, To: last}}, live(served))
-	if len(rest) == 0 {
+	x := &s.explaining
+	x.rest = ring.AppendWithout(x.rest[:0], []ring.Range{{From: 1, To: last}}, x.live(served))
+	if len(x.rest) == 0 {
 		return nil
 	}
+	out = make([]Absent, 0, len(x.rest))
 	take := func(why Absence, list []ring.Range) {
 		if len(list) == 0 {
 			return
 		}
-		left := ring.Without(rest, list)
-		for _, r := range ring.Without(rest, left) {
+		x.left = ring.AppendWithout(x.left[:0], x.rest, list)
+		x.taken = ring.AppendWithout(x.taken[:0], x.rest, x.left)
+		for _, r := range x.taken {
 			hasLive := true
 			if !listEdited {
 				r, hasLive = w.Edits.Trim(r)
@@ -63,29 +73,29 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, past
 				out = append(out, Absent{r, why})
 			}
 		}
-		rest = left
+		x.rest, x.left = x.left, x.rest
 	}
 	s.Use(o)
 	Select(t, w, 0, s)
-	take(OverBudget, live(s.Segments()))
+	take(OverBudget, x.live(s.Segments()))
 
 	s.begin(t, w)
 	s.keep(0, s.s.Len())
 	s.count()
-	incomplete := live(s.Segments())
+	incomplete := x.live(s.Segments())
 	for _, place := range s.s.Holes {
 		seq := w.Edits.Shown(place)
 		incomplete = append(incomplete, ring.Range{From: seq, To: seq})
 	}
-	take(Incomplete, ring.Union(incomplete, nil))
+	take(Incomplete, ring.Merge(incomplete))
 	if listEdited {
-		take(Edited, editsToList(w.Edits, rest, past.Purged))
+		take(Edited, editsToList(w.Edits, x.rest, past.Purged))
 	}
 	take(Summarized, past.Summarized)
 	if o.Unlimited {
-		take(OverBudget, rest)
+		take(OverBudget, x.rest)
 	}
-	take(Trimmed, rest)
+	take(Trimmed, x.rest)
 
 	slices.SortFunc(out, func(a, b Absent) int { return cmp.Compare(a.From, b.From) })
 	n := 0
@@ -134,13 +144,13 @@ func (s *Selection) AppendDropped(dst []message.Omission) []message.Omission {
 	return dst
 }
 
-// live returns the messages of the log that segments have, in ascending ranges.
-func live(segments []ring.Segment) []ring.Range {
-	list := make([]ring.Range, 0, len(segments))
+// live returns the messages of the log that segments have, in ascending ranges. They are valid until the next call.
+func (x *explaining) live(segments []ring.Segment) []ring.Range {
+	x.listed = x.listed[:0]
 	for _, s := range segments {
 		if !s.Summary {
-			list = append(list, ring.Range{From: s.FromSeq, To: s.ToSeq})
+			x.listed = append(x.listed, ring.Range{From: s.FromSeq, To: s.ToSeq})
 		}
 	}
-	return ring.Union(list, nil)
+	return ring.Merge(x.listed)
 }
