@@ -107,7 +107,7 @@ func (c *call) printWritten(w *client.Written, err error) error {
 func compactCommand() *cli.Command {
 	return &cli.Command{
 		Name: "compact", ArgsUsage: "ID [TEXT]", Usage: "replace older messages in the window with your summary",
-		Description: "The history is unchanged. Without TEXT it reads standard input.",
+		Description: "The history is unchanged. An edit or deletion of a covered message withdraws the summary. Without TEXT it reads standard input.",
 		Flags: []cli.Flag{
 			&cli.Int64Flag{Name: "keep", Validator: notNegative[int64], Usage: "`COUNT` of the newest messages to keep after the summary"},
 			&cli.StringFlag{Name: "role", Value: "system", Usage: "`ROLE` of the summary"},
