@@ -105,6 +105,9 @@ func (w *writer) withExtras(message []byte, t *turn) []byte {
 		}
 	}
 	whole := merged(message, extras...)
+	if t.namesInText {
+		return omit(whole, "name")
+	}
 	if w.gateway && t.role == RoleAssistant {
 		return withAllReasoning(whole, append(extras, message))
 	}

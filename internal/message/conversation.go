@@ -67,6 +67,8 @@ type turn struct {
 	// joined says that it spans a seam. speaker is then the newest "name" among its messages.
 	joined  bool
 	speaker []byte
+	// namesInText says that the first of those is in the text, so no later one may take the field.
+	namesInText bool
 }
 
 // asStored reports whether the turn is exactly one stored message that can be sent as it is.

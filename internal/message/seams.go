@@ -78,8 +78,14 @@ func (c *conversation) appendAcrossSeam(turns []*turn, t *turn) []*turn {
 }
 
 // isNamed reports whether p is from a message with the name of its speaker.
-func (p *Piece) isNamed() bool {
-	return p.from != nil && p.from.original != nil && text(p.from.original, "name") != nil
+func (p *Piece) isNamed() bool { return p.speaker() != nil }
+
+// speaker returns the stored name of the message of p, or nil.
+func (p *Piece) speaker() []byte {
+	if p.from == nil || p.from.original == nil {
+		return nil
+	}
+	return text(p.from.original, "name")
 }
 
 // newest returns the last piece of the turn.
@@ -117,7 +123,8 @@ func (c *conversation) absorb(last, t *turn) {
 	if t.role == RoleUser {
 		if !last.joined {
 			c.keepNote(last)
-			last.speaker = last.name()
+			last.speaker = last.pieces[0].speaker()
+			last.namesInText = last.speaker != nil && last.name() == nil
 		}
 		c.keepNote(t)
 		last.introduce(t)
@@ -152,12 +159,13 @@ func (t *turn) name() []byte {
 // introduce puts the name of the next speaker of a group chat before that speaker's text. A joined
 // message has a field only for the first name.
 func (t *turn) introduce(next *turn) {
-	name := next.name()
+	name := next.pieces[0].speaker()
 	if name == nil {
 		return
 	}
+	isIntroduced := next.name() == nil // keepSpeaker has put the name before the text
 	first := slices.IndexFunc(next.pieces, func(p *Piece) bool { return p.Kind == KindText })
-	if t.speaker != nil && !bytes.Equal(t.speaker, name) && first >= 0 {
+	if !isIntroduced && t.speaker != nil && !bytes.Equal(t.speaker, name) && first >= 0 {
 		p := next.pieces[first]
 		p.setText(joined([][]byte{name, p.Text}, ": "))
 	}
