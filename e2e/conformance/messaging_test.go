@@ -65,6 +65,7 @@ type channel struct {
 	lines   chan struct{ What, Text string }
 	next    int
 	chat    string
+	clock   int      // the channel's time of the next message
 	running int      // answers
 	sent    []string // since the last settle
 
@@ -162,6 +163,8 @@ func (c *channel) receive() string {
 // hook delivers an event, and waits until it is stored.
 func (c *channel) hook(kind, name string, id any, text string) {
 	event := map[string]any{"type": kind, "chat": c.chat, "id": id, "name": name, "text": text, "group": strings.HasPrefix(c.chat, "group")}
+	event["sent"] = c.clock
+	c.clock += 10
 	c.next++
 	c.running++
 	_, err := fmt.Fprintf(c.workers[c.next%len(c.workers)], "%s\n", encode(event))
@@ -213,9 +216,10 @@ func (c *channel) converse(duringBurst func()) {
 	c.say("blue")
 	c.awaitModel()
 	duringBurst()
+	c.say("green")
+	c.clock -= 15 // it has overtaken the one before
 	c.say("red")
 	c.say("red") // it is delivered twice
-	c.say("green")
 	c.settle("blue|red|green")
 	c.say("green")
 	c.settle("")
@@ -228,6 +232,8 @@ func (c *channel) converse(duringBurst func()) {
 	c.say("/reset") // it is delivered again
 	c.hook("message", "", 42, "card")
 	c.awaitModel()
+	c.hook("unsend", "", 42, "")
+	c.hook("edit", "", 42, "card, edited before it was unsent")
 	c.hook("unsend", "", 42, "")
 	c.hook("unsend", "", 43, "")
 	c.hook("message", "", 43, "unsent before it has arrived")
@@ -270,11 +276,11 @@ func TestMessagingPage(t *testing.T) {
 		c.converse(duringBurst)
 
 		c.chat, c.next = fmt.Sprint("group:", n), n
-		c.hook("message", "Anna Berg", 1, "I am vegan.")
+		c.hook("message", "Anna Berg", 1, "Ask @botanist.")
 		c.settle("")
 		c.hook("message", "bob", 2, "@bot where do we eat?")
 		c.awaitModel()
 		c.hook("message", "cy", 3, "Not far.")
-		c.settle("Anna Berg: I am vegan.|bob:@bot where do we eat?|cy:Not far.")
+		c.settle("Anna Berg: Ask @botanist.|bob:@bot where do we eat?|cy:Not far.")
 	}
 }
