@@ -76,9 +76,13 @@ async function staleWindow({ open, profile }) {
 
   await exchange(page, 'Three');
   await button(other, 'Edit').first().click();
+  other.once('dialog', dialog => dialog.accept()); // for the exchange that it has shown
   await exchange(other, 'Edited', 'has changed in another window');
   assert.deepEqual(await texts(other), ['One', 'Re: One', 'Two', 'Re: Two', 'Three', 'Re: Three']);
-  await button(other, 'Send').click(); // it has seen all now, and has kept the edit
+  // It has seen all now, and has kept the edit.
+  assert.equal(await clickAndAnswer(button(other, 'Send'), false), 'This removes the 5 messages after this question.');
+  assert.equal((await texts(other)).length, 6);
+  await clickAndAnswer(button(other, 'Send'), true);
   await sees(other, 'Re: Edited');
   assert.deepEqual(await texts(other), ['Edited', 'Re: Edited']);
 }

@@ -126,6 +126,8 @@ export function Chat({ id, loaded, onChange }: { id: string; loaded: Loaded; onC
     event.preventDefault();
     const text = draft.trim();
     if (busy || !text) return;
+    const removed = edited ? messages.slice(messages.findIndex(message => message.id === edited) + 1) : [];
+    if (removed.some(message => message.role === 'user') && !confirm(`This removes the ${removed.length} messages after this question.`)) return;
     // With the same id, a question that is sent again is stored once.
     const repeated = unconfirmed.current?.text === text && !unconfirmed.current.isEdit ? unconfirmed.current.id : undefined;
     const question = { id: edited ?? repeated ?? newId(), text, isEdit: Boolean(edited) };

@@ -76,6 +76,7 @@ async function walk(page, browser) {
   await page.getByText('Ask me to count, and I go on until you stop me.').nth(1).waitFor();
   await idle();
   await second.close();
+  page.on('dialog', dialog => dialog.accept()); // both edits remove later questions
   await button('Edit').nth(1).click();
   await ask('Count once more.');
   await page.getByText('1, 2, 3,').waitFor();

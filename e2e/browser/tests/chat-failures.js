@@ -101,6 +101,7 @@ async function awkwardInput({ open, ...tools }) {
   await questionInterrupts(page, tools);
   await editIsStale(page, tools);
   await fitsPhone(page, tools);
+  await followsNewest(page, tools);
 }
 
 async function questionIsBlank(page, { api }) {
@@ -139,6 +140,23 @@ async function fitsPhone(page, { api }) {
   await page.locator('#failure', { hasText: word }).waitFor();
   await stored(page, word);
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+}
+
+async function followsNewest(page, { api }) {
+  const formIsInView = () => page.locator('form').evaluate(form => form.getBoundingClientRect().bottom <= innerHeight + 1);
+  const addLongReply = async id => {
+    await api('awkward/messages', { messages: [reply(id, `${'line\n'.repeat(100)}End of ${id}`)] });
+    await stored(page, `End of ${id}`);
+  };
+  await page.locator('form').scrollIntoViewIfNeeded();
+  await addLongReply('r4');
+  assert.ok(await formIsInView());
+  await page.reload();
+  await stored(page, 'End of r4');
+  assert.ok(await formIsInView(), 'a chat opens at its end');
+  await page.evaluate(() => scrollTo(0, 0));
+  await addLongReply('r5');
+  assert.equal(await page.evaluate(() => scrollY), 0, 'a reader is left alone');
 }
 
 async function responseIsLost({ open, provider }) {
