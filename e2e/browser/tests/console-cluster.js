@@ -57,6 +57,8 @@ async function outageStatesNoTolerance(page, url) {
 async function removedNodeSaysSo(page) {
   await page.getByText(/^This node was removed. Open fastpaca-[12] or fastpaca-[12].$/).waitFor({ timeout: busy });
   assert.doesNotMatch(await page.locator('body').innerText(), /Live|away|leader/);
+  await page.getByRole('link', { name: 'Conversations' }).click();
+  await page.getByRole('main').getByText('This node was removed. Its Cluster page').waitFor({ timeout: busy });
   await page.close();
 }
 

@@ -85,7 +85,14 @@ async function callForText(method, path, body, signal, headers = {}) {
   const text = await response.text().catch(failWithoutResponse);
   if (response.ok) return text;
   if (response.status === 401) window.dispatchEvent(new Event('key-wanted'));
+  if (response.status === 503 && await isRemoved()) throw new ApiError(503, { message: 'This node was removed. Its Cluster page names the others.' });
   throw new ApiError(response.status, parse(text, response.status));
+}
+
+/** A removed node says of each shard that it has no leader, and that will not pass. */
+async function isRemoved() {
+  const health = await send('/health/ready').then(response => response.json()).catch(() => undefined);
+  return health?.reason === 'removed';
 }
 
 /**
