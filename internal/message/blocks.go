@@ -321,8 +321,8 @@ func (m *Message) unknownFields(p *Part) []byte {
 // isEnvelopeField reports whether a field of a message or a part identifies it, and is no content.
 func isEnvelopeField(key []byte) bool {
 	switch string(key[1 : len(key)-1]) {
-	case "type", "id", "role", "seq", "token_count", "inserted_at", "metadata", "status", "state", "index":
+	case "type", "id", "role", "status", "state", "index":
 		return true
 	}
-	return false
+	return isMember(key, StoreFields...)
 }

@@ -169,14 +169,15 @@ func (o *plainObject) readMessage(json []byte, to Shape) bool {
 	for walk.Next() {
 		removed := false
 		switch string(walk.Key()) {
-		case `"seq"`, `"inserted_at"`:
-			removed = true
 		case `"token_count"`:
 			removed, counted = true, true
 		case `"metadata"`:
 			removed = counted || to != AISDK
 		case `"id"`:
 			removed = to != Responses && to != AISDK && walk.Kind() == '"'
+		case `"role"`, `"content"`: // the usual ones need no search
+		default:
+			removed = isMember(walk.Key(), ServerFields...)
 		}
 		if removed {
 			ended = o.has != 0

@@ -80,7 +80,7 @@ func isForDisplay(typ []byte) bool {
 // isUnknownField reports whether no rule converts or removes a field of the message.
 func (m *Message) isUnknownField(key, value []byte) bool {
 	switch {
-	case value[0] == 'n', isMember(key, "role", "content", "id", "type", "seq", "token_count", "inserted_at", "metadata"):
+	case value[0] == 'n', isMember(key, "role", "content", "id", "type"), isMember(key, StoreFields...):
 		return false
 	case len(m.Parts) == 1 && m.Parts[0].Raw == m.body:
 		// In an unknown item, "model" or "timestamp" may be the content.
@@ -114,7 +114,7 @@ func (c *conversation) isOpaque(from *stored) bool {
 
 // keepOpaque makes one piece of the whole message at hand.
 func (c *conversation) keepOpaque(from *stored) {
-	from.json = omit(c.m.b, "seq", "token_count", "inserted_at", "metadata", "id")
+	from.json = without(c.m.b, func(key, _ []byte) bool { return isMember(key, StoreFields...) || isMember(key, "id") })
 	from.opaque, from.fits, from.native, from.item = true, true, true, false
 	c.pieces++
 	from.pieces = []Piece{{Kind: KindOther, Shape: c.to.shape, Raw: from.json, from: from, order: c.pieces}}

@@ -25,7 +25,7 @@ func Same(a, b []byte) bool {
 // IsServerField reports whether the server may have added a field to a message. key is a JSON
 // string.
 func IsServerField(key, value []byte) bool {
-	return isMember(key, "seq", "token_count", "inserted_at") || isMember(key, "metadata") && jsonscan.IsEmpty(value)
+	return isMember(key, ServerFields...) || isMember(key, "metadata") && jsonscan.IsEmpty(value)
 }
 
 // Canonical returns a text that is equal for messages that are the Same, apart from the fields in

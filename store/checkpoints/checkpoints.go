@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 )
 
 // role is that of all records.
@@ -201,7 +202,7 @@ func (s *Search) Plan(last uint64) Plan {
 
 // store adds a record to Append, and returns the seq that it will have.
 func (p *planner) store(fields jsonscan.Fields) uint64 {
-	p.Append = append(p.Append, fields.Without("seq", "inserted_at", "metadata").Encode())
+	p.Append = append(p.Append, fields.Without(message.AssignedFields...).Without("metadata").Encode())
 	return p.last + uint64(len(p.Append))
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/run"
 )
@@ -154,7 +155,7 @@ func (p *Plan) WholeCopyWith(seq uint64, step []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jsonscan.ParseFields(whole).Without("seq", "token_count", "inserted_at").Encode(), nil
+	return jsonscan.ParseFields(whole).Without(message.ServerFields...).Encode(), nil
 }
 
 // AppendStep plans to append the first message of the body.

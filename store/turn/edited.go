@@ -123,7 +123,7 @@ func replacement(stored, sent []byte, steps [][]byte, next uint64) []byte {
 		id = quote("msg_seq_" + strconv.FormatUint(message.SeqOf(stored), 10))
 	}
 	metadata := old.Object("metadata").With(editedMark, strconv.AppendUint(nil, next, 10))
-	return fields.Without("seq", "token_count", "inserted_at").With("id", id).With("metadata", metadata.Encode()).Encode()
+	return fields.Without(message.ServerFields...).With("id", id).With("metadata", metadata.Encode()).Encode()
 }
 
 // textsAfter returns the texts of a message as JSON strings, without those of the steps that it begins with.

@@ -3,6 +3,8 @@ package chatfile
 import (
 	"fmt"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/message"
 )
 
 // A provider gets the unknown fields of a message that is stored in its format. So only known
@@ -85,10 +87,10 @@ func (r *reader) withMetadata(p *parsedRow, o object, stays func(field) bool) (m
 
 // isDropped reports whether f is the store's own, or a null that the store would reject.
 func isDropped(f field) bool {
-	switch f.name {
-	case "seq", "inserted_at":
+	switch {
+	case slices.Contains(message.AssignedFields, f.name):
 		return true
-	case "metadata", "token_count", "id":
+	case slices.Contains(message.StoreFields, f.name), f.name == "id":
 		return f.value.isNull() || string(f.value) == `""`
 	}
 	return f.name == "parts" && f.value.isEmpty()

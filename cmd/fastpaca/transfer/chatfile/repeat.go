@@ -56,7 +56,7 @@ func sameColumns(stored, read []byte) bool {
 // columnsOf returns the fields of a message without the server's, and the same with its metadata.
 func columnsOf(text value) (fields, columns object) {
 	o := withPlainValues(text.object())
-	fields = o.without("seq", "inserted_at", "token_count", "metadata")
+	fields = o.without(message.StoreFields...)
 	return fields, merged(fields, withPlainValues(o.get("metadata").object()))
 }
 

@@ -10,10 +10,11 @@ from typing import Any, NamedTuple
 from ._fingerprints import fingerprint
 from ._fit import Kind
 from ._json import plain
+from ._server_fields import SERVER_FIELDS
 from .types import Message, Window
 
 #: Fields that the server writes.
-RESERVED = frozenset(("seq", "token_count", "inserted_at", "metadata"))
+RESERVED = frozenset((*SERVER_FIELDS, "metadata"))
 #: The field that holds an item's own values of these.
 OWN = "item_members"
 #: The id that the SDK gives to items of other APIs than OpenAI's Responses.

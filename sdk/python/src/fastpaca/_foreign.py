@@ -9,6 +9,7 @@ import copy
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
+from ._server_fields import SERVER_FIELDS
 from ._stand_ins import without_omitted_replies
 from .types import Message
 
@@ -36,8 +37,7 @@ class SourceCache:
     def of(self, foreign: Sequence[Message], source: Source) -> Source:
         """Returns a source for a window with these foreign messages."""
         # A policy that shortens a message also changes its count.
-        fields = ("seq", "inserted_at", "token_count")
-        names: list[object] = [one.get(name) for one in foreign for name in fields]
+        names: list[object] = [one.get(name) for one in foreign for name in SERVER_FIELDS]
 
         async def cached() -> Sequence[Mapping[str, Any]]:
             if names != self._names:

@@ -4,6 +4,7 @@
  */
 import { asUnformatted, readWindow, type Limit } from './common.js';
 import type { Context, WindowOptions } from '../context.js';
+import { SERVER_FIELDS } from '../server-fields.js';
 import { isOmittedReply } from './stand-ins.js';
 
 type Format = NonNullable<WindowOptions['format']>;
@@ -20,7 +21,7 @@ export type Source = (format: Format) => Promise<Converted[]>;
 
 const PAGE = 1000;
 const ROLES: Record<string, string> = { developer: 'system', model: 'assistant' };
-const PLAIN_FIELDS = new Set(['seq', 'id', 'role', 'content', 'parts', 'metadata', 'token_count', 'inserted_at']);
+const PLAIN_FIELDS = new Set(['id', 'role', 'content', 'parts', 'metadata', ...SERVER_FIELDS]);
 
 export function windowSource(context: Context, limit: Limit): Source {
   return async format => [await readWindow<Fields>(context, { ...limit, ...asUnformatted(limit), format, explain: true })];
@@ -32,7 +33,7 @@ export class SourceCache {
 
   of(foreign: readonly object[], source: Source): Source {
     // A policy that shortens a message also changes its count.
-    const names = (foreign as Fields[]).map(({ seq, inserted_at, token_count }) => [seq, inserted_at, token_count]).join();
+    const names = (foreign as Fields[]).map(message => SERVER_FIELDS.map(name => message[name])).join();
     return async format => {
       if (this.last?.names !== names) this.last = { names, converted: await source(format) };
       return structuredClone(this.last.converted);

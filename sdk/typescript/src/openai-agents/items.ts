@@ -5,6 +5,7 @@
  */
 import type { AgentInputItem } from '@openai/agents';
 import { convertForeign, type Source } from '../adapters/foreign.js';
+import { withoutStoreFields } from '../server-fields.js';
 import { countOf } from './resent.js';
 import { responsesForm, restore, skeletonOf, type Skeleton } from './responses.js';
 
@@ -116,8 +117,9 @@ export async function itemsOfEach(stored: StoredItem[], source: Source): Promise
 }
 
 /** Returns the item of a message that this module has made. */
-function fromMessage({ seq, token_count, inserted_at, metadata, ...message }: StoredItem): Members {
-  const hidden = metadata!.agents!;
+function fromMessage(stored: StoredItem): Members {
+  const message = withoutStoreFields(stored);
+  const hidden = stored.metadata!.agents!;
   if (hidden.whole) return restore({ item: hidden.item!, shared: hidden.shared ?? [] }, message);
   const { id, ...own } = message;
   const item: Members = { ...(hidden.operation ? own : message), ...hidden.item };
