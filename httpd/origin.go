@@ -25,7 +25,8 @@ var (
 	headerVary          = []byte("Vary")
 	varyOrigin          = []byte("Origin")
 	exposedHeaders      = []byte("Allow, Retry-After, WWW-Authenticate, X-Fastpaca-Ignored, X-Request-Id, X-Should-Retry, " +
-		"X-Fastpaca-Context, X-Fastpaca-Draft, X-Fastpaca-Read, X-Fastpaca-Truncated, X-Fastpaca-Owner-Checked")
+		"X-Fastpaca-Context, X-Fastpaca-Draft, X-Fastpaca-Read, X-Fastpaca-Truncated, X-Fastpaca-Owner-Checked, " +
+		"X-Fastpaca-Files-Left-Out, X-Fastpaca-History-Lost")
 )
 
 const (

@@ -1,10 +1,12 @@
 package httpd
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/preview"
 )
@@ -34,6 +36,9 @@ func (s *Server) servePreview(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
+	if request.Call != nil {
+		return s.serveAdvice(ctx, w, request.Call)
+	}
 	began := time.Now()
 	q.countFor(w) // as the context will count once it has learned
 	list, err := s.previews.Read(&w.Op, request, began)
@@ -41,6 +46,7 @@ func (s *Server) servePreview(ctx *fasthttp.RequestCtx, w *work) error {
 		return err
 	}
 	q.applyContext(w)
+	q.isPreview, q.storedRungs = true, w.Rungs()
 	head := appendInt(nil, `{"last_seq":`, w.View.Last)
 	head = appendInt(head, `,"version":`, w.View.Version)
 	head = append(head, `,"unsaved_id":"`+list.ID()+`"`...)
@@ -64,6 +70,22 @@ func (s *Server) servePreview(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	s.previews.Hold(list, request.UnsavedID)
 	return nil
+}
+
+// serveAdvice tells a client what its next call of a model has to leave out.
+func (s *Server) serveAdvice(ctx *fasthttp.RequestCtx, w *work, call *ladder.ClientCall) error {
+	if err := w.Prepare(); err != nil {
+		return err
+	}
+	if err := w.Read(); err != nil { // a missing or foreign context fails as in any preview
+		return err
+	}
+	advice, _ := json.Marshal(call.Advise(time.Now())) // it has only numbers and booleans
+	return s.respondWindow(ctx, w, func(dst []byte) ([]byte, error) {
+		dst = append(dst, `{"next":`...)
+		dst = append(dst, advice...)
+		return append(dst, '}'), nil
+	})
 }
 
 // buildPreview fills w.Window. A short request can name a long list, so its copies need room too.

@@ -33,8 +33,8 @@ export class Provider {
   #rules = [];
   #claude = Object.assign(new Claude(1), { words: () => '', callsTool: () => this.#takeCall() });
 
-  reject(file, status = 400, error = { message: 'Could not process the file.' }) {
-    this.#rules.push({ mark: markOf(file), status, error });
+  reject(file, status = 400, error = { message: 'Could not process the file.' }, times = Infinity) {
+    this.#rules.push({ mark: markOf(file), status, error, times });
   }
 
   acceptAll() {
@@ -58,7 +58,7 @@ export class Provider {
   fetch = async (url, init) => {
     this.bodies.push(init.body);
     const rule = this.#rules.find(({ mark }) => init.body.includes(mark));
-    if (rule) return Response.json({ type: 'error', error: { type: 'invalid_request_error', ...rule.error } }, { status: rule.status });
+    if (rule && rule.times-- > 0) return Response.json({ type: 'error', error: { type: 'invalid_request_error', ...rule.error } }, { status: rule.status });
     if (String(url).endsWith('/messages')) return this.#claude.fetch(url, init);
     const id = `reply_${this.bodies.length}`;
     const call = { index: 0, id, type: 'function', function: { name: 'stock', arguments: '{}' } };
@@ -137,7 +137,7 @@ export function testRecovery(name, adapter, ignores = () => false) {
         const chat = new Chat(adapter);
         await chat.ask('I am allergic to peanuts.');
         await prepare(chat, file, () => chat.provider.reject(file, status));
-        assert.ok((await chat.ask('What is for lunch?')) <= 2);
+        assert.ok((await chat.ask('What is for lunch?')) <= 3);
         assert.match(chat.provider.bodies.at(-1), /peanuts/);
         assert.equal(chat.provider.notes, 1);
         assert.equal((await chat.record()).files_left_out, 1);
@@ -161,7 +161,7 @@ export async function withExpiredLink(adapter, status, error) {
 
 /** Tests which errors cost which files, and for how long. */
 export function testRules(name, adapter) {
-  for (const { name: cause, status, error, leftOut, calls = 2 } of CASES.errors) {
+  for (const { name: cause, status, error, leftOut, calls } of CASES.errors) {
     test(`${name}: an error with ${cause}`, async () => {
       const message = error.message.replace('$URL', urlOf(link)).replace('$PATH', urlOf(link).split('?')[0]);
       const chat = await withExpiredLink(adapter, status, { ...error, message });
@@ -169,24 +169,32 @@ export function testRules(name, adapter) {
         assert.equal(await chat.ask('Well?'), calls);
         assert.equal((await chat.record()).files_left_out, leftOut);
         assert.equal(chat.provider.has(CASES.good), leftOut === 1);
+        assert.equal(await chat.ask('And now?'), 1);
         return;
       }
       await assert.rejects(chat.ask('Well?'));
-      assert.equal(chat.provider.bodies.length, 2, 'no repeat');
+      assert.equal(chat.provider.bodies.length, 1 + calls);
       chat.provider.acceptAll();
       await chat.ask('And now?');
       assert.deepEqual([chat.provider.notes, (await chat.record()).files_left_out, chat.warnings], [0, undefined, []]);
     });
   }
 
-  test(`${name}: an error that does not speak of files is remembered only if it comes again`, async () => {
-    const chat = await withExpiredLink(adapter, 403, { message: 'See the documentation of your profile.' });
-    assert.equal(await chat.ask('Well?'), 2);
-    chat.provider.acceptAll();
-    await chat.ask('And now?');
-    assert.equal(chat.provider.notes, 0);
-    chat.provider.reject(link, 403, { message: 'See the documentation of your profile.' });
-    assert.deepEqual([await chat.ask('One.'), await chat.ask('Two.'), await chat.ask('Three.')], [2, 2, 1]);
+  test(`${name}: an error that passes by itself costs no file`, async () => {
+    const chat = new Chat(adapter);
+    await chat.ask('Look.', link);
+    chat.provider.reject(link, 400, undefined, 1);
+    assert.deepEqual([await chat.ask('Well?'), chat.provider.notes], [2, 0]);
+    assert.deepEqual([await chat.ask('And now?'), chat.provider.notes], [1, 0]);
+  });
+
+  test(`${name}: a good image stays beside a rejected one that is there twice`, async () => {
+    const chat = new Chat(adapter);
+    await chat.ask('Look.', link);
+    await chat.ask('Look again.', link);
+    chat.provider.reject(link);
+    assert.deepEqual([await chat.ask('And this?', CASES.good), await chat.ask('Describe it.')], [3, 1]);
+    assert.deepEqual([chat.provider.has(CASES.good), chat.provider.notes], [true, 2]);
   });
 
   test(`${name}: two bad files, of which each error names one`, async () => {
@@ -194,7 +202,7 @@ export function testRules(name, adapter) {
     const links = ['/a.jpg', '/b.jpg'].map(path => ({ ...link, path }));
     await chat.ask('Look.', ...links);
     for (const one of links) chat.provider.reject(one, 404, { message: `Cannot fetch ${urlOf(one)}` });
-    assert.equal(await chat.ask('Well?'), 3);
+    assert.equal(await chat.ask('Well?'), 4);
   });
 
   test(`${name}: the newest question keeps its file, and gets that file's error`, async () => {
@@ -207,12 +215,14 @@ export function testRules(name, adapter) {
     assert.equal(chat.provider.notes, 0, 'a repeat that has failed is not remembered');
   });
 
-  test(`${name}: an error that names the newest file gets no repeat`, async () => {
+  test(`${name}: an error that names the newest file costs no older one`, async () => {
     const chat = new Chat(adapter);
     await chat.ask('Look.', CASES.good);
     chat.provider.reject(link, 404, { message: `Cannot fetch ${urlOf(link)}` });
     await assert.rejects(chat.ask('And this?', link), /Cannot fetch/);
-    assert.equal(chat.provider.bodies.length, 2);
+    assert.equal(chat.provider.bodies.length, 4);
+    await chat.ask('Never mind.');
+    assert.deepEqual([chat.provider.has(CASES.good), chat.provider.notes], [true, 1]);
   });
 
   test(`${name}: a result of the running turn stays`, async () => {
@@ -233,25 +243,15 @@ export function testRules(name, adapter) {
     assert.deepEqual([chat.provider.has(CASES.good), chat.provider.has(link)], [true, false]);
   });
 
-  test(`${name}: a rejection holds for one model, one owner and ten minutes`, async t => {
+  test(`${name}: a rejection holds for one model, also in another process`, async () => {
     const chat = await withExpiredLink(adapter);
-    assert.deepEqual([await chat.ask('One.'), await chat.ask('Two.')], [2, 1]);
+    const { model } = chat;
+    assert.deepEqual([await chat.ask('One.'), await chat.ask('Two.')], [3, 1]);
     chat.model = 'claude-sonnet-5';
-    assert.deepEqual([await chat.ask('Three.'), await chat.ask('Four.')], [2, 1]);
+    assert.deepEqual([await chat.ask('Three.'), await chat.ask('Four.')], [3, 1]);
 
-    const now = Date.now;
-    t.mock.method(Date, 'now', () => now() + 601_000);
-    assert.deepEqual([await chat.ask('Five.'), await chat.ask('Six.')], [2, 1]);
-
-    await chat.client.conversation(chat.id).purge();
-    chat.user = 'bob';
-    chat.provider.acceptAll();
-    // A call of the same model with this file would clear the rejection.
-    const model = chat.model;
-    chat.model = 'unrelated';
-    await chat.ask('Look.', link);
     chat.model = model;
-    await chat.ask('Look again.');
-    assert.ok(chat.provider.has(link));
+    chat.store = Chat.createClient({ baseUrl: process.env.FASTPACA_URL, windowCacheBytes: 0, onWarning() {} });
+    assert.equal(await chat.ask('Five.'), 1);
   });
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -16,17 +17,14 @@ func (x *exchange) prepare() [][]byte {
 	if t == nil {
 		return [][]byte{r.body}
 	}
-	if t.detail != asStored {
-		t.want.FreeCopies()
-		fields, t.partsLeftOut = x.inLessDetail(fields)
-	}
+	fields, t.partsLeftOut = x.inLessDetail(fields)
 	fields = t.withoutRejectedFiles(fields, r.list)
 	list := messageList{json: fields.Get(r.list)}
 	fields = x.placeMarks(fields, &list)
 	if t.Reads != turn.WholeRequest {
-		t.rejectedFields.removeFrom(&list, r.shape())
+		removeFields(&list, t.rung.Fields, r.shape())
 	}
-	mayHaveOwnItems := t.Reads == turn.WholeRequest || t.detail == asResent
+	mayHaveOwnItems := t.Reads == turn.WholeRequest || t.rung.Detail == ladder.AsResent
 	if r.list == "input" && mayHaveOwnItems {
 		removeLocalIDs(&list)
 	}

@@ -18,8 +18,6 @@ const (
 	repeatedCut = 0.45
 	// leastCut is the most that is kept of any rejected request.
 	leastCut = 0.95
-	// leastBlindLimit is the lowest limit that is remembered after errors that report no overflow.
-	leastBlindLimit = 2000
 	// scaleMargin is added to a measured scale, since the next request has other text.
 	scaleMargin = 1.04
 	// unmeasuredScale allows for a chat template and another tokenizer, until the first reply.
@@ -47,25 +45,7 @@ type capacity struct {
 	fixed uint64
 	// longestReply is the most tokens of a reply so far, with its reasoning.
 	longestReply uint64
-	// suspected is the limit that errors of unknown wording have suggested last, or 0.
-	suspected uint64
-	// altered is the size, by our count, from which on the provider rejects a turn.AlteredWindow, or 0.
-	altered uint64
-	since   time.Time // when it was learned
-	// suspectsAltered says that it has rejected one before.
-	suspectsAltered bool
-	// concessions have made it accept a request, at the time conceded.
-	concessions concessions
-	conceded    time.Time
-	// suspectsExtras says that the newest turn has needed more concessions than those.
-	suspectsExtras bool
-	// suspectsRoles says that the newest turn has needed a guessedRoles.
-	suspectsRoles bool
-	// files are those that it has rejected, or nil.
-	files *rejectedFiles
-	// lastSuspectFile is 0, unless the newest turn has succeeded only without its older files, after an
-	// error that may have had another cause. Then it is the hash of the last of them.
-	lastSuspectFile uint64
+	since        time.Time // when limit was learned
 }
 
 // lowestLimit returns the lower of the two limits, or 0 if neither is known.
@@ -144,48 +124,12 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64, kept float64)
 		if float64(c.accepted) < size {
 			c.limit = max(c.limit, c.accepted)
 		}
-		// An earlier turn has tried the sizes in between.
-		if 0 < c.suspected && float64(c.suspected) < size {
-			c.limit = min(c.limit, c.suspected)
-		}
 		return
 	}
 	c.limit, c.guessed = o.limit, false
 	if limit, _ := c.room(maxReply); o.input == 0 && estimate <= limit {
 		// By our count it fits, so the provider counts more.
 		c.setScale(c.ratio() * float64(limit) / float64(estimate) / blindCut)
-	}
-}
-
-// rejectedAltered learns from the rejection of a turn.AlteredWindow. As in suspect, the first one may
-// be a passing fault.
-func (c *capacity) rejectedAltered(estimate uint64) {
-	if c.suspectsAltered {
-		c.altered = uint64(float64(estimate) * blindCut)
-		c.since = time.Time{}
-	}
-	c.suspectsAltered = true
-}
-
-// learnConcessions follows a reply that has needed these concessions. One rejection may be a passing
-// fault, so later turns begin with them only after two turns in a row, unless the error has named them.
-func (c *capacity) learnConcessions(needed concessions, now time.Time) {
-	if needed.blamed != c.concessions.blamed {
-		c.concessions.blamed = needed.blamed
-		c.conceded = now
-	}
-	if needed.reduction == (reduction{}) { // an earlier one has not helped
-		c.concessions.reduction = reduction{}
-	}
-	confirmed := c.suspectsExtras
-	c.suspectsExtras = false
-	switch {
-	case needed == c.concessions:
-	case confirmed:
-		c.concessions = needed
-		c.conceded = now
-	default:
-		c.suspectsExtras = true
 	}
 }
 
@@ -207,25 +151,11 @@ func (c *capacity) succeeded(estimate, input uint64) {
 		}
 	}
 	c.accepted = max(c.accepted, input)
-	if !c.guessed && input > c.suspected {
-		c.suspected = 0
-	}
 	switch {
 	case c.guessed:
 		c.limit = max(c.limit, input)
 	case float64(input)*blindCut > float64(c.limit):
 		c.limit = 0 // the model has a larger context by now
-	}
-}
-
-// suspect follows a reply to a request that was cut after an error of unknown wording. The cause may
-// have been one message or a passing fault, so the guess cuts later turns only if it happens again.
-func (c *capacity) suspect() {
-	confirmed := c.suspected > 0
-	c.limit = max(c.limit, leastBlindLimit)
-	c.suspected = c.limit
-	if !confirmed {
-		c.limit, c.guessed = 0, false
 	}
 }
 

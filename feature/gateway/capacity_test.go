@@ -45,8 +45,6 @@ func TestWhatAnOverflowTeaches(t *testing.T) {
 	}{
 		{"no numbers", capacity{}, capacity{limit: 5000, guessed: true}, overflow{}},
 		{"a larger request has worked", capacity{accepted: 12_000}, capacity{accepted: 12_000, limit: 5000, guessed: true}, overflow{}},
-		{"an earlier turn needed less", capacity{suspected: 3000}, capacity{suspected: 3000, limit: 3000, guessed: true}, overflow{}},
-		{"or more", capacity{suspected: 7000}, capacity{suspected: 7000, limit: 5000, guessed: true}, overflow{}},
 		{"a stated limit ends a guess", capacity{limit: 5000, guessed: true}, capacity{limit: 8000}, overflow{limit: 8000}},
 		{"the input fits, so the reply counts", capacity{}, capacity{limit: 12_000, countsReply: true, scale: 1.04}, overflow{limit: 12_000, input: 10_000}},
 		{"it fills the model", capacity{}, capacity{limit: 10_000, scale: 1.04}, overflow{limit: 10_000, input: 10_000}},
@@ -81,8 +79,6 @@ func TestWhatAReplyTeaches(t *testing.T) {
 		{"the scale falls in steps", capacity{listed: 8000, scale: 4}, capacity{listed: 8000, accepted: 1500, scale: 4 * blindCut * scaleMargin}, 1500, 1500},
 		{"a guess does not fall", capacity{limit: 9000, guessed: true}, capacity{limit: 9000, guessed: true, accepted: 100}, 100, 100},
 		{"a guess rises", capacity{limit: 3000, guessed: true}, capacity{limit: 5000, guessed: true, accepted: 5000}, 5000, 5000},
-		{"a suspicion ends", capacity{suspected: 3000}, capacity{accepted: 3001}, 3001, 3001},
-		{"but not by a smaller request", capacity{suspected: 3000, accepted: 3000}, capacity{suspected: 3000, accepted: 3000}, 2000, 2000},
 	}
 	for _, c := range cases {
 		c.before.succeeded(c.estimate, c.input)
@@ -102,9 +98,9 @@ func TestLimitExpiresWhileItIsUsed(t *testing.T) {
 		time.Sleep(time.Second)
 		assert.Zero(t, known.get(modelKey{}, 0).limit)
 
-		known.put(modelKey{}, capacity{altered: 8000})
+		known.put(modelKey{}, capacity{limit: 8000, guessed: true})
 		time.Sleep(guessLife + time.Second)
-		assert.Zero(t, known.get(modelKey{}, 0).altered, "it is only a guess")
+		assert.Zero(t, known.get(modelKey{}, 0).limit, "it is only a guess")
 	})
 }
 

@@ -44,7 +44,7 @@ func (g *gateway) chat(w http.ResponseWriter, r *request) error {
 		}
 		fields := r.fields
 		options := fields.Object("stream_options")
-		mayAdd := want.Format != strictChat && !t.withoutOptions
+		mayAdd := want.Format != strictChat && !t.rung.NoOptions
 		if fields.IsTrue("stream") && !options.IsTrue("include_usage") && mayAdd {
 			fields = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode())
 			p.hideUsage = true

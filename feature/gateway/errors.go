@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"regexp"
-	"strconv"
-	"strings"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
@@ -109,39 +106,4 @@ func anthropicError(e *client.Error, more ...jsonscan.Field) []byte {
 	}
 	detail := jsonscan.Fields{{"type", quote(kind)}, {"message", quote(e.Message)}, {"code", quote(string(e.Code))}}
 	return jsonscan.Fields{{"type", quote("error")}, {"error", append(detail, more...).Encode()}}.Encode()
-}
-
-// invalidInput matches the codes and types of errors that blame the request, and otherCause those that
-// OpenAI gives the same type.
-var (
-	invalidInput = regexp.MustCompile(`(?i)invalid|bad_?request|too_large|unsupported|image`)
-	otherCause   = regexp.MustCompile(`(?i)rate_?limit|quota|api_?key|server_error`)
-)
-
-// errorOfCall is errorIn that also looks into the first choice.
-func errorOfCall(failure []byte) jsonscan.Fields {
-	body := jsonscan.ParseFields(failure)
-	e := errorIn(body)
-	if choices := jsonscan.List(body.Get("choices")); e == nil && len(choices) > 0 {
-		return errorIn(jsonscan.ParseFields(choices[0]))
-	}
-	return e
-}
-
-// failureStatus returns the status of a rejection. For an error inside a response with the status 200,
-// that is the one which its own code stands for, if any.
-func failureStatus(status int, failure []byte) int {
-	if status/100 != 2 {
-		return status
-	}
-	e := errorOfCall(failure)
-	code, _ := strconv.Atoi(strings.Trim(string(e.Get("code")), `"`))
-	if 400 <= code && code < 600 {
-		return code
-	}
-	names := e.Text("code") + " " + e.Text("type")
-	if invalidInput.MatchString(names) && !otherCause.MatchString(names) {
-		return http.StatusBadRequest
-	}
-	return status
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -15,19 +16,6 @@ import (
 // A reply is stored with all its fields, and goes back with them. Some providers reject a part of
 // their own output as input, or that of another account. Such a provider gets only what the three
 // protocols define for text and tool calls, so nothing here names a provider's own fields.
-
-// detail says how much of the earlier replies a request has.
-type detail uint8
-
-const (
-	asStored detail = iota
-	// asResent is the client's own history if that has the whole window, and otherwise plainButLoop.
-	asResent
-	// plainButLoop is plain, but the running tool loop keeps its reasoning, which most providers demand.
-	plainButLoop
-	// plain is their text and tool calls.
-	plain
-)
 
 // standardFields has the fields of each type of part or item, beside "type".
 var standardFields = map[string][]string{
@@ -72,8 +60,8 @@ type extras struct {
 }
 
 // withoutExtras returns the messages of a request in less detail, and how much it has removed.
-func withoutExtras(messages [][]byte, d detail) (kept [][]byte, removed extras) {
-	s := stripper{inLoop: d != plain}
+func withoutExtras(messages [][]byte, d ladder.Detail) (kept [][]byte, removed extras) {
+	s := stripper{inLoop: d != ladder.Plain}
 	var m message.Message
 	for _, text := range slices.Backward(messages) {
 		fields := jsonscan.ParseFields(text)
@@ -92,18 +80,6 @@ func withoutExtras(messages [][]byte, d detail) (kept [][]byte, removed extras) 
 	}
 	slices.Reverse(kept)
 	return kept, s.removed
-}
-
-// hasLoopParts reports whether the messages have a part or item that only a running loop keeps.
-func hasLoopParts(messages [][]byte) bool {
-	count := func(d detail) (n int) {
-		kept, _ := withoutExtras(messages, d)
-		for _, m := range kept {
-			n += 1 + len(jsonscan.List(jsonscan.Lookup(m, "content")))
-		}
-		return n
-	}
-	return count(plain) < count(plainButLoop)
 }
 
 // reply strips a message of the model. It returns nil if nothing is left.
@@ -206,15 +182,19 @@ func continuesLoop(f jsonscan.Field) bool {
 // of the extras with content that it lacks.
 func (x *exchange) inLessDetail(fields jsonscan.Fields) (_ jsonscan.Fields, leftOut int) {
 	r := x.request
+	if x.turn.rung.Detail == ladder.AsStored {
+		return fields, 0
+	}
+	x.turn.want.FreeCopies()
 	window := jsonscan.List(fields.Get(r.list))
-	stripped, removed := withoutExtras(window, x.turn.detail)
+	stripped, removed := withoutExtras(window, x.turn.rung.Detail)
 	if removed.all == 0 {
 		return fields, 0
 	}
 	leftOut = removed.withContent
-	if x.turn.detail == asResent && x.resendsWindow(window, fields.Encode()) {
+	if x.turn.rung.Detail == ladder.AsResent && x.resendsWindow(window, fields.Encode()) {
 		// A client that resends every extra would fail in the same way.
-		if _, resent := withoutExtras(r.messages, asResent); resent.all < removed.all {
+		if _, resent := withoutExtras(r.messages, ladder.AsResent); resent.all < removed.all {
 			leftOut = max(leftOut-resent.withContent, 0)
 			stripped = r.messages
 			if system := r.fields.Get("system"); system != nil { // with the client's cache breakpoints

@@ -3,24 +3,14 @@ package gateway
 import (
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/store/turn"
 )
 
 // Applications give their messages fields and roles of their own, such as "sender" or "data". Only the
 // provider can tell these from a new feature of its protocol, so they are sent until an error names them.
-
-const (
-	// maxRejectedBytes bounds the names that a conversation remembers, and maxRejectedFields the calls
-	// that it takes to learn them from a provider that names one at a time.
-	maxRejectedBytes, maxRejectedFields = 1024, 32
-	// maxSoughtNames bounds the different names that are sought in an error.
-	maxSoughtNames = 1000
-)
 
 // definedFields has the fields that each protocol defines for a message.
 var definedFields = map[message.Shape][]string{
@@ -81,128 +71,48 @@ func removableFields(m jsonscan.Fields, protocol message.Shape) (names []string)
 	return names
 }
 
-// fieldNames is a comparable set of names. Each is quoted, and ends a line.
-type fieldNames string
-
-func (s fieldNames) has(name string) bool {
-	return strings.Contains("\n"+string(s), "\n"+string(quote(name))+"\n")
-}
-
-// with returns the set with another name, unless it is full.
-func (s fieldNames) with(name string) fieldNames {
-	more := string(s) + string(quote(name)) + "\n"
-	if s.has(name) || len(more) > maxRejectedBytes || strings.Count(more, "\n") > maxRejectedFields {
-		return s
-	}
-	return fieldNames(more)
-}
-
-// removeFrom removes these fields from the messages of a call.
-func (s fieldNames) removeFrom(list *messageList, protocol message.Shape) {
-	if s == "" {
+// removeFields removes the rejected fields from the messages of a call.
+func removeFields(list *messageList, rejected []ladder.ID, protocol message.Shape) {
+	if len(rejected) == 0 {
 		return
 	}
+	isAccepted := func(name string) bool { return !slices.Contains(rejected, ladder.IDOf(name)) }
 	messages := list.split()
 	for i, text := range messages {
 		m := jsonscan.ParseFields(text)
-		names := slices.DeleteFunc(removableFields(m, protocol), func(name string) bool { return !s.has(name) })
+		names := slices.DeleteFunc(removableFields(m, protocol), isAccepted)
 		if len(names) > 0 {
 			messages[i] = m.Without(names...).Encode()
 		}
 	}
 }
 
-// dropNamedFields concedes the undefined fields and roles that the error names, and reports whether
-// that changes the request.
-func (x *exchange) dropNamedFields() (changed bool, err error) {
-	t, protocol := x.turn, x.request.shape()
-	if t.Reads == turn.WholeRequest {
-		return false, nil
-	}
-	blame := blameOf(x.failure)
-	before, converts := t.blamed, false
-	for _, text := range x.sentMessages() {
+// namedIn returns a rung without the undefined fields and roles of the messages that an error names.
+func namedIn(e *ladder.Error, messages [][]byte, protocol message.Shape) (r ladder.Rung) {
+	for _, text := range messages {
 		m := jsonscan.ParseFields(text)
 		for _, name := range removableFields(m, protocol) {
-			if blame.names(name) {
-				t.rejectedFields = t.rejectedFields.with(name)
+			if e.Names(name) {
+				r.Fields = append(r.Fields, ladder.IDOf(name))
 			}
 		}
 		role := m.Text("role")
 		hasOtherRole := role != "" && !slices.Contains(definedRoles[protocol], role)
 		// In an error about signed thinking, Claude says "system" of the prompt.
-		hasNamedRole := hasOtherRole && (blame.names("role") || blame.names(role) && !blame.names("thinking"))
-		// Such a message may be sent whole only for the sake of a field that is now removed.
-		isInPromptsPlace := hasOtherRole && role == "system"
-		isEmpty := role == "user" && jsonscan.IsEmpty(m.Get("content"))
-		converts = converts || hasNamedRole || t.rejectedFields != "" && (isInPromptsPlace || isEmpty)
+		r.Roles = r.Roles || hasOtherRole && (e.Names("role") || e.Names(role) && !e.Names("thinking"))
 	}
-	if converts && !t.convertsRoles {
-		unconverted := hashPieces(x.prepare())
-		t.want.StandardFields = true
-		if err := t.restart(x.request.Context()); err != nil {
-			return false, err
-		}
-		t.convertsRoles = unconverted != hashPieces(x.prepare())
-	}
-	return t.blamed != before, nil
+	return r
 }
 
-// blame finds names in the text of an error.
-type blame struct {
-	text   string
-	sought map[string]bool
+// isWholeForItsFields reports whether a message may be sent as it came only for the sake of a field. Once that
+// is removed, it needs the conversion of a stored one.
+func isWholeForItsFields(text []byte, protocol message.Shape) bool {
+	m := jsonscan.ParseFields(text)
+	isEmpty := m.Text("role") == "user" && jsonscan.IsEmpty(m.Get("content"))
+	return isEmpty || isMisplacedPrompt(text, protocol)
 }
 
-func blameOf(failure []byte) blame {
-	text := failure
-	// The keys of an error, such as "code" and "message", blame no field of these names.
-	if start, end, err := jsonscan.Document(failure); err == nil {
-		text = appendStrings(nil, failure[start:end])
-	}
-	return blame{string(text[:min(len(text), maxErrorText)]), map[string]bool{}}
-}
-
-// appendStrings appends the strings in a JSON value, each on a line.
-func appendStrings(dst, value []byte) []byte {
-	if value[0] == '"' {
-		return append(jsonscan.Unescape(dst, value), '\n')
-	}
-	for _, element := range jsonscan.List(value) {
-		dst = appendStrings(dst, element)
-	}
-	for _, f := range jsonscan.ParseFields(value) {
-		if f.Name != "input" { // Pydantic repeats the whole message there
-			dst = appendStrings(dst, f.Value)
-		}
-	}
-	return dst
-}
-
-// names reports whether the error has a name as a whole word.
-func (b blame) names(name string) bool {
-	if _, known := b.sought[name]; !known && len(b.sought) < maxSoughtNames {
-		b.sought[name] = hasWord(b.text, name)
-	}
-	return b.sought[name]
-}
-
-func hasWord(text, word string) bool {
-	// Scripts without case, such as Chinese, put no space around a name.
-	isInWord := func(c rune) bool {
-		return c == '_' || c == '-' || unicode.In(c, unicode.Lower, unicode.Upper, unicode.Digit)
-	}
-	for from := 0; word != ""; {
-		at := strings.Index(text[from:], word)
-		if at < 0 {
-			break
-		}
-		before, _ := utf8.DecodeLastRuneInString(text[:from+at])
-		from += at + len(word)
-		after, _ := utf8.DecodeRuneInString(text[from:])
-		if !isInWord(before) && !isInWord(after) {
-			return true
-		}
-	}
-	return false
+// isMisplacedPrompt reports whether a message has the role that many servers of Messages reject among the others.
+func isMisplacedPrompt(text []byte, protocol message.Shape) bool {
+	return protocol == message.Anthropic && jsonscan.String(jsonscan.Lookup(text, "role")) == "system"
 }

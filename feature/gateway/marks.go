@@ -3,8 +3,6 @@ package gateway
 import (
 	"bytes"
 	"hash/crc32"
-	"net/http"
-	"regexp"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/breakpoints"
@@ -22,9 +20,6 @@ var markFields = map[string][]breakpoints.Field{
 	"openai":    {breakpoints.Claude, breakpoints.OpenAI},
 	"responses": {breakpoints.OpenAI},
 }
-
-// markName matches an error about breakpoints.
-var markName = regexp.MustCompile(`(?i)cache.?control|prompt.cach`)
 
 // describeCaching tells the leader what it needs to choose the breakpoints of a turn.
 func (r *request) describeCaching(want *turn.Request) {
@@ -52,19 +47,19 @@ func (r *request) cacheKind() catalog.Cache { return catalog.Lookup(r.model.name
 
 // hasAutomaticMarks reports whether the call has the breakpoints that the leader has placed.
 func (t *pendingTurn) hasAutomaticMarks() bool {
-	return t.want.Format == "anthropic" && t.want.Cache && t.Reads != turn.WholeRequest && t.marks == breakpoints.All
+	return t.want.Format == "anthropic" && t.want.Cache && t.Reads != turn.WholeRequest && t.rung.Marks == breakpoints.All
 }
 
 // placeMarks gives the list of a call its breakpoints, and returns its fields with those of "system".
 func (x *exchange) placeMarks(fields jsonscan.Fields, list *messageList) jsonscan.Fields {
 	r, t := x.request, x.turn
-	isDefault := t.Marked && t.marks == breakpoints.All
+	isDefault := t.Marked && t.rung.Marks == breakpoints.All
 	if isDefault && t.Reads == turn.WholeRequest {
 		return x.addMarks(fields, list)
 	}
 	// The leader has placed them, except for those that OpenAI needs with recall.
 	isPlaced := isDefault && (r.cacheKind().IsClaudes() || r.cacheKind() == catalog.CacheOpenAIBreakpoints && !r.marksRecall)
-	staysAsSent := t.Reads == turn.WholeRequest && t.marks != breakpoints.Newest
+	staysAsSent := t.Reads == turn.WholeRequest && t.rung.Marks != breakpoints.Newest
 	if isPlaced || staysAsSent || t.hasAutomaticMarks() {
 		return fields
 	}
@@ -74,7 +69,7 @@ func (x *exchange) placeMarks(fields jsonscan.Fields, list *messageList) jsonsca
 		if !adds && !field.MayBeIn(r.body) && !field.MayBeIn(t.Fields) {
 			continue
 		}
-		if t.Marked && t.marks > breakpoints.All && marks.Protocol != message.Anthropic { // the leader's were rejected
+		if t.Marked && t.rung.Marks > breakpoints.All && marks.Protocol != message.Anthropic { // the leader's were rejected
 			marks.Remove(list.split())
 			continue
 		}
@@ -120,7 +115,7 @@ func withSystemAmong(fields jsonscan.Fields, list *messageList, change func(mess
 // describeMarks returns what decides the breakpoints of one provider, without the tools.
 func (x *exchange) describeMarks(field breakpoints.Field) breakpoints.Request {
 	r, t := x.request, x.turn
-	marks := breakpoints.Request{Field: field, Protocol: r.shape(), Messages: r.messages, Keep: t.marks}
+	marks := breakpoints.Request{Field: field, Protocol: r.shape(), Messages: r.messages, Keep: t.rung.Marks}
 	marks.Recall = r.marksRecall && !t.Reads.IsRequest()
 	if field == breakpoints.Claude {
 		marks.Automatic = r.fields.Get("cache_control")
@@ -157,46 +152,4 @@ func toolMarks(tools []byte, field breakpoints.Field) (values [][]byte) {
 		}
 	}
 	return values
-}
-
-// dropMarks gives a rejected request fewer breakpoints, and reports whether there were any to drop.
-// Those of the client's newest messages stay, since no retry should hide that the provider rejects them.
-func (x *exchange) dropMarks() bool {
-	t := x.turn
-	isNamed := markName.Match(x.failure)
-	// Every server of Messages is sent these, and without them the call would cost the full price.
-	if t.hasAutomaticMarks() && !isNamed {
-		return false
-	}
-	rejected := t.marks
-	for t.marks < breakpoints.Newest {
-		if !x.changes(func() { t.marks++ }) {
-			continue
-		}
-		// A success would cost the conversation its marks for an hour, so rule out a passing fault first.
-		if t.model.suspectsExtras && !isNamed && !t.repeatedMarks {
-			t.marks, t.repeatedMarks = rejected, true
-		}
-		return true
-	}
-	// They are not the only cause. They go again only if the next remedy fails with them.
-	t.resetMarks()
-	return false
-}
-
-// resetMarks gives the turn the breakpoints of its first call.
-func (t *pendingTurn) resetMarks() {
-	t.marks = t.model.concessions.marks
-	if t.Reads == turn.WholeRequest && !t.Marked { // they are the client's own
-		t.marks = breakpoints.All
-	}
-}
-
-// retryWithoutMarks is retry for a 5xx, with which some proxies report a field that they cannot convert.
-func (x *exchange) retryWithoutMarks() bool {
-	t, kind := x.turn, x.request.cacheKind()
-	// A breakpoint of ours makes a text a list, on which a proxy may fail without naming it.
-	hasOurs := t.Marked && t.marks == breakpoints.All && t.want.Format != "anthropic" && kind.Lifetime() > 0
-	isSuspected := hasOurs && x.status == http.StatusInternalServerError
-	return (isSuspected || markName.Match(x.failure)) && t.restart(x.request.Context()) == nil && x.dropMarks()
 }

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// limitLife is how long a limit or a concession is remembered. A server may come back with a larger context.
+	// limitLife is how long a limit is remembered. A server may come back with a larger context.
 	limitLife = time.Hour
 	// guessLife takes its place for a limit that the provider has not stated.
 	guessLife = 5 * time.Minute
@@ -29,23 +29,12 @@ type models struct{ known turn.Memory[capacity] }
 // get returns the capacity of a model whose server states the limit listed, which may be 0.
 func (m *models) get(key modelKey, listed uint64) capacity {
 	model, life := m.known.Get(turn.Key(key)), limitLife
-	if model.guessed || model.altered > 0 {
+	if model.guessed {
 		life = guessLife
 	}
-	if time.Since(model.since) > life || model.limit+model.altered+listed == 0 {
+	if time.Since(model.since) > life || model.limit+listed == 0 {
 		// The next guess starts from what has worked, instead of far below it.
-		model = capacity{
-			accepted: model.accepted, suspected: model.suspected, longestReply: model.longestReply,
-			suspectsAltered: model.suspectsAltered, suspectsExtras: model.suspectsExtras,
-			concessions: model.concessions, conceded: model.conceded,
-			suspectsRoles: model.suspectsRoles, files: model.files, lastSuspectFile: model.lastSuspectFile,
-		}
-	}
-	if time.Since(model.conceded) > limitLife {
-		model.concessions = concessions{}
-	}
-	if model.files != nil && time.Since(model.files.since) > rejectedFileLife {
-		model.files = nil
+		model = capacity{accepted: model.accepted, longestReply: model.longestReply}
 	}
 	model.listed = listed
 	return model

@@ -37,7 +37,7 @@ func TestRetryKeepsTheFilesOfTheNewestQuestion(t *testing.T) {
 	}
 	for _, c := range cases {
 		x := pendingTurn{input: c.list[len(c.list)-c.inputs:]}
-		x.files.dropsAll = true
+		x.rung = x.rung.WithFiles(x.describeFiles(c.list))
 		fields := x.withoutRejectedFiles(jsonscan.Fields{{"messages", jsonscan.AppendList(nil, c.list)}}, "messages")
 		require.Equal(t, c.kept, regexp.MustCompile(`photo-\w+`).FindAllString(string(fields.Encode()), -1), c.name)
 		require.Equal(t, len(listFiles(c.list))-len(c.kept), x.filesLeftOut, c.name)

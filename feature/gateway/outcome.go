@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
@@ -73,7 +74,7 @@ func (x *exchange) noteEvent(e sse.Event) {
 	if x.turn != nil {
 		return // its protocol reads each event
 	}
-	if bytes.Contains(e.Data, []byte(`"error"`)) && errorIn(jsonscan.ParseFields(e.Data)) != nil {
+	if bytes.Contains(e.Data, []byte(`"error"`)) && ladder.ErrorIn(jsonscan.ParseFields(e.Data)) != nil {
 		x.failure = slices.Clone(e.Data)
 	}
 	// An SDK may close its connection after this event, before the provider has ended the stream.
@@ -82,25 +83,12 @@ func (x *exchange) noteEvent(e sse.Event) {
 	}
 }
 
-// errorIn returns the object that describes an error in a body or an event, or nil.
-func errorIn(data jsonscan.Fields) jsonscan.Fields {
-	for _, e := range []jsonscan.Fields{data.Object("error"), data.Object("response").Object("error")} {
-		if len(e) > 0 {
-			return e
-		}
-	}
-	if data.Text("type") == "error" || data.Text("error") != "" {
-		return data
-	}
-	return nil
-}
-
 var identifier = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
 // providerErrorCode returns the code of an error, such as invalid_api_key. It never returns the
 // message, which may quote the conversation.
 func providerErrorCode(failure []byte) string {
-	e := errorIn(jsonscan.ParseFields(failure))
+	e := ladder.ErrorIn(jsonscan.ParseFields(failure))
 	for _, name := range []string{"code", "type"} {
 		if code := e.Text(name); identifier.MatchString(code) {
 			return code

@@ -8,10 +8,8 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 )
-
-// maxErrorText bounds the part of an error that is searched.
-const maxErrorText = 16 << 10
 
 // overflow is a provider's report that a request exceeds the context of its model. Numbers that it
 // does not state are 0.
@@ -63,7 +61,7 @@ func readOverflow(status int, body []byte) *overflow {
 	if failure := jsonscan.ParseFields(body).Object("response").Get("error"); failure != nil {
 		body = failure
 	}
-	text := strings.ToLower(string(body[:min(len(body), maxErrorText)]))
+	text := strings.ToLower(string(body[:min(len(body), ladder.MaxErrorText)]))
 	text = strings.ReplaceAll(text, `\u003e`, ">")
 	text = strings.ReplaceAll(text, `\u003c`, "<")
 	// No wait helps a request that is larger than the account's rate limit by itself.

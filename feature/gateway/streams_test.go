@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/internal/testkit/convtest"
 )
@@ -135,7 +136,7 @@ func FuzzWithoutExtras(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		fields := jsonscan.ParseFields(text)
-		for _, d := range []detail{plainButLoop, plain} {
+		for _, d := range []ladder.Detail{ladder.PlainButLoop, ladder.Plain} {
 			kept, _ := withoutExtras([][]byte{fields.Encode()}, d)
 			require.True(t, json.Valid(jsonscan.AppendList(nil, kept)))
 			if fields.Text("role") == "user" {

@@ -67,6 +67,7 @@ const (
 	memberSummaries
 	memberMore
 	memberAllowOverBudget
+	memberCall
 	memberAfterSeq
 	memberAfterID
 	memberReplaceSeq
@@ -96,7 +97,7 @@ var memberNames = [memberCount]string{
 
 	memberMergeMetadata: "merge_metadata", memberRecord: "record",
 	memberUnsavedID: "unsaved_id", memberInstructions: "instructions", memberHistory: "history",
-	memberSummaries: "summaries", memberMore: "more", memberAllowOverBudget: "allow_over_budget",
+	memberSummaries: "summaries", memberMore: "more", memberAllowOverBudget: "allow_over_budget", memberCall: "call",
 	memberAfterSeq: "after_seq", memberAfterID: "after_id", memberReplaceSeq: "replace_seq",
 }
 
@@ -226,6 +227,8 @@ func requestMember(name []byte) member {
 		return memberMore
 	case "allow_over_budget":
 		return memberAllowOverBudget
+	case "call":
+		return memberCall
 	case "merge_metadata":
 		return memberMergeMetadata
 	}

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ChatAnthropic } from '@langchain/anthropic';
 import { HumanMessage } from '@langchain/core/messages';
+import { MemorySaver } from '@langchain/langgraph';
 import { ChatOpenAI } from '@langchain/openai';
 import { createAgent, modelRetryMiddleware, tool } from 'langchain';
 import { z } from 'zod';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { RejectedFiles } from '../node_modules/@fastpaca/fastpaca/dist/adapters/rejected-files.js';
 import { CASES, Chat, HOST, testRecovery, testRules, urlOf, withExpiredLink } from '../old-files.js';
 
 const { link } = CASES.files;
@@ -40,7 +40,7 @@ test('a deleted file id', async () => {
   const chat = new Chat(adapter(gpt));
   await chat.ask('Read these.', CASES.good, { id: 'file-17' });
   chat.provider.reject({ path: 'file-17' }, 404, { message: 'No such File object: file-17' });
-  assert.equal(await chat.ask('Well?'), 2);
+  assert.equal(await chat.ask('Well?'), 3);
   assert.deepEqual([chat.provider.notes, chat.provider.has(CASES.good)], [1, true]);
 });
 
@@ -52,7 +52,7 @@ const OPTIONS = {
 for (const [name, optionsOf] of Object.entries(OPTIONS)) {
   test(name, async () => {
     const chat = await withExpiredLink(adapter(gpt, { optionsOf }));
-    assert.equal(await chat.ask('Well?'), 2);
+    assert.equal(await chat.ask('Well?'), 3);
     assert.equal((await chat.record()).files_left_out, 2);
   });
 }
@@ -84,9 +84,9 @@ for (const [source, options] of Object.entries(LATER_MESSAGES)) {
   });
 }
 
-test('the memory of rejections is bounded', () => {
-  const { client } = new Chat();
-  const of = id => new RejectedFiles(client.conversation(String(id)), 'gpt');
-  for (let id = 0; id <= 1000; id++) of(id).set(Array(300).fill('digest'));
-  assert.deepEqual([of(0).get().length, of(1).get().length], [0, 256]);
+test('a thread that the server cannot read reports no text', async () => {
+  const optionsOf = (_, { client }) => new FastpacaSaver({ client, prefix: '', serde: new MemorySaver().serde }).agentOptions();
+  const chat = await withExpiredLink(adapter(gpt, { optionsOf }), 404, { message: `Cannot fetch ${urlOf(link)}` });
+  assert.equal(await chat.ask('Well?'), 3);
+  assert.equal(chat.provider.notes, 2, 'the server has not seen which file the error names');
 });

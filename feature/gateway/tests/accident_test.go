@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -50,22 +51,23 @@ var accidents = []struct {
 // chatter is a seeded client and its provider.
 type chatter struct {
 	*rig
-	rng       *rand.Rand
-	api       *testnode.API
-	id, mode  string
-	sends     string // "new", "chained" (by previous_response_id), "recent", "last" (four messages) or "all"
-	headers   []string
-	history   []testnode.Message
-	previous  string // the id of the newest response
-	marks     int
-	input     testnode.Message                // of the current turn
-	next      testnode.Message                // what the model replies next
-	accident  func(*chatter, *testnode.Reply) // of the current turn, or nil
-	delivered *testnode.Message               // the complete reply to the current turn, or nil
-	calls     []string                        // the requests that the provider has got in the current turn
-	abandoned string                          // the id of the call whose declined result the client does not send again
-	visit     int                             // the index in history at which the client's own copy begins
-	hasPage   bool                            // a reply has the fetchedPage
+	rng         *rand.Rand
+	api         *testnode.API
+	id, mode    string
+	sends       string // "new", "chained" (by previous_response_id), "recent", "last" (four messages) or "all"
+	headers     []string
+	history     []testnode.Message
+	previous    string // the id of the newest response
+	marks       int
+	input       testnode.Message                // of the current turn
+	next        testnode.Message                // what the model replies next
+	accident    func(*chatter, *testnode.Reply) // of the current turn, or nil
+	delivered   *testnode.Message               // the complete reply to the current turn, or nil
+	calls       []string                        // the requests that the provider has got in the current turn
+	abandoned   string                          // the id of the call whose declined result the client does not send again
+	visit       int                             // the index in history at which the client's own copy begins
+	hasPage     bool                            // a reply has the fetchedPage
+	mayLackPage bool                            // requireTrueRecord still checks that the record says so
 }
 
 // TestOneBadTurnNeverCostsTheConversation compares what the model reads with the client's own notes.
@@ -103,10 +105,14 @@ func TestOneBadTurnNeverCostsTheConversation(t *testing.T) {
 					c.goOn("")
 				}
 				c.accident = nil
-				c.goOnUnharmed()
-				if accident.name == "field" { // a lesson needs a second rejection
+				// A fault that outlasts the repeat looks like a rejection, and may cost the page for a while.
+				if accident.name == "errors" {
+					c.mayLackPage = true
 					c.goOnUnharmed()
+					c.mayLackPage = false
+					time.Sleep(16 * time.Minute)
 				}
+				c.goOnUnharmed()
 				for range 2 {
 					calls := g.Count()
 					c.goOnUnharmed()
@@ -271,7 +277,9 @@ func (c *chatter) goOnUnharmed() {
 	require.NotNil(c.T, c.delivered, c.body())
 	require.Equal(c.T, testnode.MarksOf(c.history[:len(c.history)-1]), testnode.MarksIn(c.body()), c.body())
 	require.Equal(c.T, c.abandoned != "" && c.mode != "record", strings.Contains(c.body(), standInText), c.body())
-	require.Equal(c.T, c.hasPage && c.mode != "record", strings.Contains(c.body(), fetchedPage), c.body())
+	if !c.mayLackPage {
+		require.Equal(c.T, c.hasPage && c.mode != "record", strings.Contains(c.body(), fetchedPage), c.body())
+	}
 	require.LessOrEqual(c.T, strings.Count(c.body(), standInText), 1, c.body())
 }
 

@@ -90,7 +90,7 @@ func TestProxyThatFailsOnOurBreakpointsStillReplies(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		g.reject(500, "'list' object has no attribute 'strip'", containing(`"content":[`))
 		for _, model := range []string{newGPT, claude} {
-			for _, calls := range []int{2, 3, 1} {
+			for _, calls := range []int{3, 1, 1} {
 				before := g.Count()
 				g.send(chat, model, prompted(chat, model, "Be brief.", user("Hi")))
 				require.LessOrEqual(t, g.Count()-before, calls, model)

@@ -36,18 +36,19 @@ type agent struct {
 	losesResponse bool // the response to the next question does not arrive, and the SDK retries
 	attempt       int  // of the current request
 
-	storedIn  string // the context that got the last request: id, or a linked one
-	thread    string // the context that got the last turn
-	marks     int
-	replies   []string        // marks of the replies that the client has received
-	retracted map[string]bool // marks that the client has deleted or replaced
-	purged    map[string]bool
-	optional  map[string]bool // marks that may be left out with a purged message of their turn
-	excused   map[string]bool // optional marks that only stand where a purged message stood
-	dropped   map[string]bool // excused marks that the model has missed
-	sentAsNew map[string]bool // marks of requests that have no reply, so no history
-	rejected  int             // calls of the gateway that the provider has rejected
-	trace     []string
+	storedIn      string // the context that got the last request: id, or a linked one
+	thread        string // the context that got the last turn
+	marks         int
+	replies       []string        // marks of the replies that the client has received
+	retracted     map[string]bool // marks that the client has deleted or replaced
+	purged        map[string]bool
+	optional      map[string]bool // marks that may be left out with a purged message of their turn
+	excused       map[string]bool // optional marks that only stand where a purged message stood
+	dropped       map[string]bool // excused marks that the model has missed
+	sentAsNew     map[string]bool // marks of requests that have no reply, so no history
+	rejected      int             // calls of the gateway that the provider has rejected
+	rejectedTurns int             // the turns that have had such a call
+	trace         []string
 }
 
 func (c *agent) mark(kind string) string {

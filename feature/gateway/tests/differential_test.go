@@ -35,6 +35,7 @@ const (
 	// maxRejections bounds the calls that the gateway may spend on learning a model's limit.
 	maxRejections = 3
 	// maxBlindRejections takes its place if the errors have an unknown wording: that many in three turns.
+	// Beside those, each turn tries its whole window once.
 	maxBlindRejections = 3 * maxRejections
 	// maxStorage bounds the stored text as a multiple of the conversation's. A copy of the history
 	// for each request would be above 6.
@@ -136,7 +137,7 @@ func (c *agent) converse(chosen []habit) {
 	c.checkSecondTenant()
 	allowed := maxRejections
 	if c.model.Wording.IsUnknown() {
-		allowed = maxBlindRejections
+		allowed = maxBlindRejections + c.rejectedTurns
 	}
 	require.LessOrEqual(c.t, c.rejected, allowed, "calls that the provider has rejected")
 }
@@ -171,6 +172,9 @@ func (c *agent) send(history []testnode.Message, reply testnode.Message) testnod
 		}
 	}
 
+	if len(relayed) > 1 {
+		c.rejectedTurns++
+	}
 	require.LessOrEqual(c.t, len(relayed), 1+maxRejections, "the calls of one turn")
 
 	// A client that regenerates the reply to a purged question has nothing left to send.

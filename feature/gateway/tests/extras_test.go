@@ -34,7 +34,7 @@ func TestRejectedPartEndsNoToolLoop(t *testing.T) {
 		rejected := g.reject(400, "no", containing(rejectedField))
 		g.turn(messages, "c", doc{"messages": step[1:]})
 		require.Regexp(t, "FIRST.*TASK.*Wait.*RESULT", g.body())
-		require.Equal(t, 1, *rejected)
+		require.Equal(t, 2, *rejected)
 	})
 }
 
@@ -50,7 +50,7 @@ func TestBlamedReasoningGoesBeforeFiles(t *testing.T) {
 	})
 }
 
-func TestLessonNeedsRejectionsInARow(t *testing.T) {
+func TestLessonNeedsTwoRejectionsInOneTurn(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		fetched := doc{"role": "assistant", "content": []doc{
 			{"type": "server_tool_use", "id": "srvtoolu_1", "name": "web_fetch", "input": doc{}},
@@ -59,17 +59,16 @@ func TestLessonNeedsRejectionsInARow(t *testing.T) {
 		}}
 		g.OK("POST", contextPath("c")+"/messages?create=true", doc{"messages": []doc{user("a"), fetched}})
 		for i, turn := range []struct {
-			rejected bool
-			leftOut  int
-		}{{true, 2}, {false, 0}, {true, 2}, {false, 0}, {true, 2}, {true, 2}, {false, 2}} {
-			if turn.rejected {
+			rejections, leftOut int
+		}{{1, 0}, {0, 0}, {1, 0}, {1, 0}, {2, 2}, {0, 2}} {
+			for range turn.rejections {
 				g.Next(testnode.FailWith(400, `{"error":{"message":"no"}}`))
 			}
 			g.turn(messages, "c", nil, "b")
 			require.Equal(t, turn.leftOut == 0, strings.Contains(g.body(), fetchedPage), i)
 			require.Equal(t, turn.leftOut, g.newestRecord("c").PartsLeftOut, i)
 		}
-		g.Eventually(func() bool { return strings.Count(g.server.Log(), `"parts_left_out":2`) == 5 })
+		g.Eventually(func() bool { return strings.Count(g.server.Log(), `"parts_left_out":2`) == 2 })
 	})
 }
 
@@ -90,7 +89,7 @@ func TestLessonsThatCutMessagesAreLogged(t *testing.T) {
 				history = g.talk(chat, id, "auto", nil, history, question)[2:]
 				require.NotEmpty(t, g.newestRecord(id).LeftOut, id)
 			}
-			require.Zero(t, *rejected, "the last turn of %s begins with the lesson", id)
+			require.Equal(t, 1, *rejected, "the last turn of %s tries its whole window, and then the lesson", id)
 			require.Equal(t, before+3, g.gatewayMetric(metric), id)
 		}
 	})

@@ -213,10 +213,10 @@ func TestMarksGoBeforeHistory(t *testing.T) {
 			markingClient
 			calls []int
 		}{
-			"stored":      {markingClient{path: chat, model: "production"}, []int{2, 3, 1}},
+			"stored":      {markingClient{path: chat, model: "production"}, []int{3, 1, 1}},
 			"known-model": {markingClient{path: responses, model: oldGPT}, []int{1, 1, 1}},
-			"recall":      {markingClient{path: responses, model: newGPT, window: withRecall}, []int{2, 3, 1}},
-			"resent":      {markingClient{path: chat, model: "production", mark: explicit, resends: true, fromEnd: 2}, []int{2, 3, 1}},
+			"recall":      {markingClient{path: responses, model: newGPT, window: withRecall}, []int{3, 1, 1}},
+			"resent":      {markingClient{path: chat, model: "production", mark: explicit, resends: true, fromEnd: 2}, []int{3, 1, 1}},
 		} {
 			g.Intercept(nil)
 			earlier := markingClient{id: id, path: c.path, model: newGPT, mark: explicit}
@@ -268,7 +268,7 @@ func TestErrorsThatNameMarks(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		g.reject(500, "cannot convert prompt_cache_breakpoint", containing("prompt_cache_breakpoint"))
 		c := markingClient{id: "c", path: chat, model: newGPT, window: withRecall}
-		for turn, calls := range []int{1, 2, 2, 1} {
+		for turn, calls := range []int{1, 2, 1, 1} {
 			require.Equal(t, calls, c.ask(g, fmt.Sprint(turn)))
 		}
 

@@ -37,14 +37,14 @@ func TestExtrasGoBeforeWords(t *testing.T) {
 			send(append([]doc{user("TASK")}, thoughtful(path, "c2", "RUNNING")...)...)
 			require.Regexp(t, "FIRST.*c1.*TASK.*RUNNING", g.body())
 			require.NotContains(t, g.body(), "OLD")
-			require.Equal(t, 1, *rejected)
+			require.Equal(t, 2, *rejected)
 
 			rejected = g.reject(400, "no", containing("RUNNING"))
 			send(thoughtful(path, "c3", "RUNNING")...)
 			before := *rejected
 			send(thoughtful(path, "c4", "RUNNING")...)
 			require.Regexp(t, "FIRST.*c1.*TASK.*c2.*c3.*c4", g.body())
-			require.Equal(t, before, *rejected, "two turns in a row have made it a lesson")
+			require.Equal(t, before, *rejected, "the record has the lesson")
 		})
 
 		// The client's own history has the reasoning, but not the field.
@@ -55,7 +55,7 @@ func TestExtrasGoBeforeWords(t *testing.T) {
 		g.turn(chat, "own", doc{"messages": []doc{user("a"), reply, user("b")}})
 		require.Contains(t, g.body(), "KEPT")
 		g.turn(chat, "own", doc{"model": "another"}, "c")
-		require.Equal(t, 2, *rejected, "each model learns for itself")
+		require.Equal(t, 4, *rejected, "each model learns for itself")
 
 		for path, needed := range map[string][]doc{
 			messages:  {{"role": "assistant", "content": []doc{{"type": "compaction", "content": "NEEDED"}}}},

@@ -96,8 +96,6 @@ type fileKind struct {
 type rejection struct {
 	status int
 	text   string
-	// failedTurns is the number of turns that make a failed call first.
-	failedTurns int
 }
 
 func (g *rig) rejectFile(path, content string, how rejection) (count *int) {
@@ -125,15 +123,15 @@ func TestNoRejectedFileEndsAChat(t *testing.T) {
 		{"pdf", base64.StdEncoding.EncodeToString([]byte("%PDF-1.4 truncated")), inlinePDF, false},
 	}
 	rejections := []rejection{
-		{400, "Timeout while downloading $name.", 1},
-		{404, "Not found: $name", 1},
-		{410, "The file has expired.", 1},
-		{500, "403, message='Forbidden', url='$name'", 1},
-		{400, "$place.source: exceeds 5 MB maximum", 1},
-		{400, "Could not process image", 1},
-		{500, "image input is not supported", 1},
-		{403, "organization_media_urls_disabled", 2},
-		{422, "no", 2},
+		{400, "Timeout while downloading $name."},
+		{404, "Not found: $name"},
+		{410, "The file has expired."},
+		{500, "403, message='Forbidden', url='$name'"},
+		{400, "$place.source: exceeds 5 MB maximum"},
+		{400, "Could not process image"},
+		{500, "image input is not supported"},
+		{403, "organization_media_urls_disabled"},
+		{422, "no"},
 	}
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for k, kind := range kinds {
@@ -176,8 +174,7 @@ func outliveFile(c *chatClient, kind fileKind, how rejection, holder string) {
 	for i := range 3 {
 		res, failed := c.send(rejections, user(fmt.Sprint("Question ", i)))
 		require.Equal(t, http.StatusOK, res.Status, res.Text)
-		require.Equal(t, i < how.failedTurns, failed > 0, "turn %d has %d failed calls", i, failed)
-		require.True(t, failed <= 1 || how.failedTurns > 1, "an error about a file needs one retry")
+		require.Equal(t, []int{2, 0, 0}[i], failed, "turn %d", i)
 		require.Equal(t, leftOut, res.Header.Get(filesLeftOut))
 		require.Equal(t, isNamed, strings.Contains(c.body(), good))
 		require.Equal(t, 2+i, strings.Count(c.body(), `"answer `), "no reply is lost")
@@ -211,17 +208,18 @@ func TestWhatIsRememberedOfARejectedFile(t *testing.T) {
 					require.Equal(t, http.StatusOK, res.Status)
 					return failed
 				}
-				require.Equal(t, 1, failures(withParts(imagePart(path, next))))
+				require.Equal(t, 2, failures(withParts(imagePart(path, next))))
 				require.Equal(t, 0, failures(user("a")))
 				require.Contains(t, g.body(), next, "a later file stays")
 
 				c.model = "other"
-				require.Equal(t, 1, failures(user("b")), "another model may accept it")
+				require.Equal(t, 2, failures(user("b")), "another model may accept it")
 				c.model = "m"
 				time.Sleep(10 * time.Minute)
 				require.Equal(t, 0, failures(user("c")))
 				time.Sleep(6 * time.Minute)
 				require.Equal(t, 1, failures(user("d")), "turns do not prolong it")
+				require.Contains(t, g.body(), next, "the earlier rung is the first retry")
 
 				g.Intercept(nil)
 				failures(withParts(imagePart(path, bad)))
@@ -248,7 +246,7 @@ func TestFilesThatAreNamedOneAtATime(t *testing.T) {
 				}
 				return at >= 0
 			})
-			for _, wantFailed := range []int{min(expired, 3), 0} {
+			for _, wantFailed := range []int{min(expired, 3) + 1, 0} {
 				res, failed := c.send(&rejections, user("Go on."))
 				require.Equal(t, want, res.Header.Get(filesLeftOut))
 				require.Equal(t, wantFailed, failed)
@@ -272,7 +270,7 @@ func TestOtherErrorsCostNoFile(t *testing.T) {
 		g.OK("POST", contextPath(c.id)+"/messages", doc{"messages": []doc{user("More."),
 			{"role": "assistant", "content": []doc{{"type": "novelty"}, {"type": "text", "text": "Here."}}, "stop_reason": "end_turn"}}})
 		res, failed := c.send(g.reject(400, "novelty is none of 'text', 'image'", containing("novelty")), user("Go on."))
-		require.Equal(t, [2]int{http.StatusOK, 2}, [2]int{res.Status, failed})
+		require.Equal(t, [2]int{http.StatusOK, 3}, [2]int{res.Status, failed})
 		require.Contains(t, g.body(), url)
 	})
 }
@@ -492,7 +490,7 @@ func TestErrorAboutAMediaTypeSparesOtherFiles(t *testing.T) {
 					require.Equal(t, 200, res.Status, res.Text)
 				}
 				failed = g.rejectFile(path, bad, how)
-				for _, wantFailed := range []int{1, 0} {
+				for _, wantFailed := range []int{2, 0} {
 					res, calls := c.send(failed, user("Go on."))
 					require.Equal(t, 200, res.Status, "%s, %s: %s", path, how.text, res.Text)
 					require.Equal(t, wantFailed, calls, "%s, %s", path, how.text)

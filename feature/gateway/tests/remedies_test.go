@@ -19,7 +19,7 @@ func TestRejectedStreamOptionsCostNoReasoning(t *testing.T) {
 			g.turn(chat, "c", streamed, "b")
 			assert.Contains(t, g.body(), "my thought")
 		}
-		assert.Equal(t, 2, *rejections, "the conversation remembers the second")
+		assert.Equal(t, 1, *rejections, "the conversation remembers it")
 	})
 }
 

@@ -62,15 +62,21 @@ func TestGatewayOutlivesErrorsOfAnyWording(t *testing.T) {
 				g.sample(fmt.Sprint(mode, status), func(g *rig, path, id string) {
 					rejected := g.reject(status, text, longerThan(3600))
 					var history []string
+					firstLoss := true
 					for i := range 10 {
+						before := *rejected
 						if mode == "append" {
 							history = nil
 						}
 						history = g.talk(path, id, mode, doc{"stream": i%2 == 0}, history, fmt.Sprint("q", i, filler(600)))
 						require.Contains(g.T, g.body(), fmt.Sprint("q", max(i-2, 0), " "))
+						if *rejected > before {
+							require.True(g.T, firstLoss || *rejected == before+1, "turn %d has %d rejections", i, *rejected-before)
+							firstLoss = false
+						}
 					}
 					require.Len(g.T, g.logged(id, ""), 20)
-					require.Contains(g.T, []int{1, 2, 3, 4}, *rejected, "in two turns, each with and without extras")
+					require.Positive(g.T, *rejected)
 				})
 			}
 		}
@@ -126,7 +132,7 @@ func TestGatewayRetries(t *testing.T) {
 				require.Contains(g.T, g.body(), "q39 ", "only the first of these turns has no history")
 				g.ask(path, id, "append", nil, fmt.Sprint("Turn ", i, "."))
 			}
-			require.Equal(g.T, before, *rejected)
+			require.Equal(g.T, before+3, *rejected, "each turn tries its whole window once")
 		})
 		g.sample("large-result", func(g *rig, path, id string) {
 			g.reject(400, "no", longerThan(2000))
@@ -179,7 +185,7 @@ func TestGatewayRetries(t *testing.T) {
 			return true
 		})
 		g.ask(responses, "lost-item", "append", nil, "Go on.")
-		require.Equal(t, 1, rejections)
+		require.Equal(t, 2, rejections)
 		require.Regexp(t, "Before.*Fine.*Go on", g.body())
 
 		image := []doc{{"role": "user", "content": []doc{imagePart(chat, "https://files.invalid/kept")}}}

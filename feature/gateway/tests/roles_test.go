@@ -50,18 +50,19 @@ func TestSystemMessageForAModelThatRejectsItsRole(t *testing.T) {
 	hasRole := containing(`"role":"system"`)
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for n, how := range []rejection{
-			{400, "role 'system' is not supported on this model", 1},
-			{400, "Invalid parameters", 2},
-			{500, "System message must be at the beginning.", 2},
+			{400, "role 'system' is not supported on this model"},
+			{400, "Invalid parameters"},
+			{500, "System message must be at the beginning."},
 		} {
 			c := &chatClient{rig: g, path: messages, id: fmt.Sprint("older", n), mode: "append", model: "m"}
 			c.send(new(int), user("a"), system("No refunds."))
 			c.model = "older"
 			rejections := g.reject(how.status, how.text, hasRole)
-			for i := range 4 {
+			wantFailed := []int{min(n+1, 2), 0, 0} // only the first error names the role
+			for i, want := range wantFailed {
 				res, failed := c.send(rejections, user("b"))
 				require.Equal(t, http.StatusOK, res.Status, how.text)
-				require.Equal(t, map[bool]int{true: 1}[i < how.failedTurns], failed, "%s, turn %d", how.text, i)
+				require.Equal(t, want, failed, "%s, turn %d", how.text, i)
 				require.Contains(t, g.body(), "<system>No refunds.")
 			}
 			g.Intercept(nil)

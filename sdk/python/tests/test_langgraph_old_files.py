@@ -4,7 +4,6 @@ import asyncio
 import itertools
 import json
 import re
-import time
 import unittest
 import uuid
 import warnings
@@ -16,10 +15,11 @@ from langchain.agents import create_agent
 from langchain.agents.middleware import ModelRetryMiddleware, wrap_model_call
 from langchain_core.messages import AIMessage, HumanMessage
 from langchain_openai import ChatOpenAI
+from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from stage import URLS
 
-from fastpaca import AsyncClient, Client, _rejected_files
-from fastpaca.langgraph import FastpacaSaver
+from fastpaca import AsyncClient, Client
+from fastpaca.langgraph import FastpacaSaver, _old_files
 
 ROOT = Path(__file__).parents[3]
 CASES = json.loads((ROOT / "e2e/conformance/old-files.json").read_text())
@@ -48,6 +48,10 @@ def one_message(text, files):
     return [HumanMessage([{"type": "text", "text": text}, *map(block_of, files)])]
 
 
+class OwnSerializer(JsonPlusSerializer):
+    """The saver assumes that any class but the default encrypts."""
+
+
 class Chat:
     """One thread, and its provider. Each turn has a new saver and agent, as in a server."""
 
@@ -55,6 +59,7 @@ class Chat:
         self.store, self.options_of, self.input_of = store, options_of, input_of
         self.id, self.model = str(uuid.uuid4()), "gpt"
         self.bodies, self.rules = [], []
+        self.faults = []  # the responses to the next requests
         self.result = None  # the file that the tool returns
 
     def reject(self, file, status=400, error=None):
@@ -64,6 +69,8 @@ class Chat:
     def respond(self, request):
         body = request.content.decode()
         self.bodies.append(body)
+        if self.faults:
+            return self.faults.pop()
         for mark, status, error in self.rules:
             if mark in body:
                 return httpx.Response(status, json={"error": error})
@@ -155,7 +162,7 @@ class OldFiles(unittest.TestCase):
                 else:
                     chat.ask(USE_TOOL)
                 chat.reject(file, status)
-                self.assertEqual(chat.ask("What is for lunch?"), 2)
+                self.assertEqual(chat.ask("What is for lunch?"), 3)
                 self.assertIn("peanuts", chat.bodies[-1])
                 self.assertEqual((chat.notes(), self.left_out(chat)), (1, 1))
                 self.assertEqual(chat.ask("And for dinner?"), 1, "the rejection is remembered")
@@ -179,12 +186,13 @@ class OldFiles(unittest.TestCase):
                 message = message.replace("$PATH", url.partition("?")[0])
                 chat = self.with_expired_link(case["status"], {**case["error"], "message": message})
                 if "leftOut" in case:
-                    self.assertEqual(chat.ask("Well?"), case.get("calls", 2))
+                    self.assertEqual(chat.ask("Well?"), case["calls"])
                     self.assertEqual(self.left_out(chat), case["leftOut"])
                     self.assertEqual(chat.has(GOOD), case["leftOut"] == 1)
+                    self.assertEqual(chat.ask("And now?"), 1)
                     continue
                 self.assert_fails(chat, "Well?")
-                self.assertEqual(len(chat.bodies), 2, "no repeat")
+                self.assertEqual(len(chat.bodies), 1 + case["calls"])
                 chat.rules.clear()
                 chat.ask("And now?")
                 self.assertEqual((chat.notes(), self.left_out(chat)), (0, None))
@@ -197,23 +205,29 @@ class OldFiles(unittest.TestCase):
         chat.ask("Well?")
         self.assertEqual(chat.notes(), 0, "a repeat that has failed is not remembered")
 
-    def test_an_error_that_names_the_newest_file_gets_no_repeat(self):
+    def test_an_error_that_names_the_newest_file_costs_no_older_one(self):
         chat = Chat(self.client)
         chat.ask("Look.", GOOD)
         chat.reject({"id": "file-17"}, 404, {"message": "No such File object: file-17"})
         self.assert_fails(chat, "And this?", {"id": "file-17"})
-        self.assertEqual(len(chat.bodies), 2)
+        self.assertEqual(len(chat.bodies), 4)
+        chat.ask("Never mind.")
+        self.assertEqual((chat.has(GOOD), chat.notes()), (True, 1))
 
-    def test_an_error_that_does_not_speak_of_files_is_remembered_only_if_it_comes_again(self):
+    def test_an_error_that_passes_by_itself_costs_no_file(self):
         chat = Chat(self.client)
         chat.ask("Look.", LINK)
-        chat.reject(LINK, 403, {"message": "See the documentation of your profile."})
-        self.assertEqual(chat.ask("Well?"), 2)
-        chat.rules.clear()
-        chat.ask("And now?")
-        self.assertEqual(chat.notes(), 0)
-        chat.reject(LINK, 403, {"message": "See the documentation of your profile."})
-        self.assertEqual([chat.ask(text) for text in ("One.", "Two.", "Three.")], [2, 2, 1])
+        chat.faults = [httpx.Response(400, json={"error": {"message": "Bad file."}})]
+        self.assertEqual((chat.ask("Well?"), chat.notes()), (2, 0))
+        self.assertEqual((chat.ask("And now?"), chat.notes()), (1, 0))
+
+    def test_a_good_image_stays_beside_a_rejected_one_that_is_there_twice(self):
+        chat = Chat(self.client)
+        chat.ask("Look.", LINK)
+        chat.ask("Look again.", LINK)
+        chat.reject(LINK)
+        self.assertEqual((chat.ask("And this?", GOOD), chat.ask("Describe it.")), (3, 1))
+        self.assertEqual((chat.has(GOOD), chat.notes()), (True, 2))
 
     def test_a_result_of_the_running_turn_stays(self):
         chat = Chat(self.client)
@@ -252,7 +266,7 @@ class OldFiles(unittest.TestCase):
             lambda saver: saver.agent_options(ModelRetryMiddleware(max_retries=0)),
         ):
             chat = self.with_expired_link(options_of=options_of)
-            self.assertEqual((chat.ask("Well?"), self.left_out(chat)), (2, 2))
+            self.assertEqual((chat.ask("Well?"), self.left_out(chat)), (3, 2))
 
     def test_a_note_removes_the_thinking_after_it(self):
         def thought(signature):
@@ -270,14 +284,13 @@ class OldFiles(unittest.TestCase):
         sent = str([message.content for message in generate.call_args.args[1]])
         self.assertEqual(("'s1'" in sent, "'s2'" in sent), (True, False))
 
-    def test_a_rejection_holds_for_one_model_and_ten_minutes(self):
+    def test_a_rejection_holds_for_one_model_also_in_another_process(self):
         chat = self.with_expired_link()
-        self.assertEqual([chat.ask("One."), chat.ask("Two.")], [2, 1])
+        self.assertEqual([chat.ask("One."), chat.ask("Two.")], [3, 1])
         chat.model = "another"
-        self.assertEqual([chat.ask("Three."), chat.ask("Four.")], [2, 1])
-        with mock.patch.object(_rejected_files, "time") as clock:
-            clock.monotonic.return_value = time.monotonic() + 601
-            self.assertEqual([chat.ask("Five."), chat.ask("Six.")], [2, 1])
+        self.assertEqual([chat.ask("Three."), chat.ask("Four.")], [3, 1])
+        chat.model, chat.store = "gpt", self.enterContext(Client(URLS))
+        self.assertEqual(chat.ask("Five."), 1)
 
     def test_the_recipe_for_own_calls(self):
         recipe = {}
@@ -289,12 +302,13 @@ class OldFiles(unittest.TestCase):
         self.assertEqual(recipe["call_model"](chat.chat_model("gpt"), window).text, "Fine.")
         self.assertEqual((chat.notes(), chat.has(GOOD)), (1, True))
 
-    def test_the_memory_is_bounded_and_keeps_owners_apart(self):
-        def of(user, id):
-            context = self.client.for_owner({"user": user}).context(id)
-            return _rejected_files.RejectedFiles(context._core, "gpt")
+    def test_a_thread_that_the_server_cannot_read_reports_no_text(self):
+        def options_of(_):
+            return FastpacaSaver(self.client, prefix="", serde=OwnSerializer()).agent_options()
 
-        for n in range(_rejected_files.ENTRIES_MAX + 1):
-            of("ann", str(n)).set(["digest"])
-        found = [of("ann", "0").get(), of("ann", "1").get(), of("bob", "1").get()]
-        self.assertEqual(found, [[], ["digest"], []])
+        error = {"message": f"Cannot fetch {HOST}{LINK['path']}"}
+        chat = self.with_expired_link(404, error, options_of=options_of)
+        with mock.patch.object(_old_files, "request", wraps=_old_files.request) as request:
+            self.assertEqual((chat.ask("Well?"), chat.notes()), (3, 2))
+        self.assertEqual(request.call_count, 2)
+        self.assertNotIn("menu.jpg", str(request.call_args_list))

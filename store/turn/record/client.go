@@ -34,7 +34,7 @@ func FromClient(text []byte) *Record {
 		return nil
 	}
 	r.Source = SourceClient
-	r.Finish, r.Cache = clip(r.Finish), clip(r.Cache)
+	r.Finish, r.Cache, r.HistoryLost = clip(r.Finish), clip(r.Cache), clip(r.HistoryLost)
 	r.Read(jsonscan.ParseTree(text))
 	return r
 }

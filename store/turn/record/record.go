@@ -21,6 +21,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ladder"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
@@ -77,6 +78,10 @@ type Record struct {
 	// PartsLeftOut counts the parts, items and fields of the replies in Sent that the model did not
 	// get after a rejection, such as reasoning or a page that the provider has fetched.
 	PartsLeftOut int `json:"parts_left_out,omitempty"`
+	// HistoryLost is the reason why the model has read fewer messages than the budget and its limit allow.
+	HistoryLost string `json:"history_lost,omitempty"`
+	// Rungs say what the calls of each model have to leave out. Each record takes them from the one before it.
+	Rungs ladder.Rungs `json:"rungs,omitempty"`
 	// NotStored counts the messages that the model got from the client and that the context does
 	// not have, such as the client's summary or a changed system message.
 	NotStored uint64 `json:"not_stored,omitempty"`
@@ -154,6 +159,23 @@ func Of(message []byte) *Record {
 		return nil
 	}
 	return r
+}
+
+// RungsOf returns the Rungs of a stored message, and reports whether it is a reply with a record.
+func RungsOf(message []byte) (_ ladder.Rungs, hasRecord bool) {
+	from, to := locate(message)
+	if from == to {
+		return nil, false
+	}
+	if !bytes.Contains(message[from:to], []byte(`"rungs"`)) { // much faster than parsing
+		return nil, true
+	}
+	// A browser may write any metadata, and must not choose what the model reads.
+	r := Of(message)
+	if r == nil || jsonscan.String(jsonscan.Lookup(message, "role")) == "user" {
+		return nil, false
+	}
+	return r.Rungs, true
 }
 
 // SetCache sets Cache.

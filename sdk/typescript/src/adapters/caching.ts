@@ -12,6 +12,8 @@ const ABOUT_BREAKPOINTS = /cache.?(control|point)|prompt.cach|unknown|unrecogniz
 export const BREAKPOINTS_REJECTED =
   'the provider accepts this call only without the cache breakpoints that we add, so a turn may pay for its whole window; ' +
   'use a provider or proxy that accepts them, or set breakpoints of your own';
+/** The statuses with which providers and proxies reject a field. */
+export const REJECTIONS: unknown[] = [400, 422];
 
 export function cacheOf(model: string): 'claude' | 'openai' | undefined {
   if (GPT_WITH_BREAKPOINTS.test(model)) return 'openai';

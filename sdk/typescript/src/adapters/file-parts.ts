@@ -6,28 +6,17 @@ import { sha256 } from './common.js';
 export const FILE_NOTE = '[a file that is no longer available]';
 
 const FILE_TYPE = /^(input_)?(image|audio|video|file|document|media|text-plain|container_upload)([-_]file)?([-_](url|data|id|reference))?$/;
-const TYPE_FIELD = /^(media|mime)_?type$/i;
-const NAME_FIELD = /(url|uri|id|name|^data|^image|^reference)$/i;
 /** These may have a cache breakpoint, which moves from call to call. */
 const OPTION_FIELDS = ['providerOptions', 'cache_control'];
-const DATA_URL = /^data:([^,;]*)[^,]*,/;
-/** A longer value is the file itself. */
-const MAX_NAME_LENGTH = 8192;
-/** The depth of a part's deepest field, as in `data.reference.openai`. */
-const MAX_FIELD_DEPTH = 3;
+/** A longer value is the file itself, whose beginning may have its type. */
+const MAX_NAME_LENGTH = 4096;
+const HEAD_LENGTH = 128;
 const DIGEST_LENGTH = 16;
 
 export type ContentPart = Record<string, any> & { type: string };
 
 export interface HasContent {
   content: unknown;
-}
-
-/** What an error may quote of a file. */
-export interface FileLabels {
-  /** Its URL, its id and its name. */
-  names: string[];
-  mediaType?: string;
 }
 
 export function isFile(part: ContentPart): boolean {
@@ -81,26 +70,12 @@ export async function digestOf(file: ContentPart): Promise<string> {
   return (await sha256(stringify(fields))).slice(0, DIGEST_LENGTH);
 }
 
-export function labelsOf(file: ContentPart): FileLabels {
-  const labels: FileLabels = { names: [] };
-  for (const [field, text] of textsIn(file, MAX_FIELD_DEPTH)) {
-    const dataUrl = DATA_URL.exec(text);
-    // A plain word, such as the name "image", occurs in any error.
-    const isName = NAME_FIELD.test(field) && text.length <= MAX_NAME_LENGTH && /[^a-z]/i.test(text);
-    if (dataUrl) labels.mediaType = dataUrl[1].toLowerCase();
-    else if (TYPE_FIELD.test(field)) labels.mediaType ??= text.toLowerCase();
-    else if (isName) labels.names.push(text);
-  }
-  return labels;
-}
-
-/** Returns the strings and URLs in an object, each with the name of its field. */
-function textsIn(object: object, depth: number): [field: string, text: string][] {
-  return Object.entries(object).flatMap(([field, value]): [string, string][] => {
-    if (typeof value === 'string' || value instanceof URL) return [[field, String(value)]];
-    const isBytes = ArrayBuffer.isView(value) || Array.isArray(value);
-    if (typeof value !== 'object' || value === null || isBytes || depth === 1) return [];
-    // The fields of a reference are the names of providers.
-    return textsIn(value, depth - 1).map(([inner, text]) => [field === 'reference' ? field : inner, text]);
-  });
+/** Returns a file without its content: what an error may quote of it. */
+export function outlineOf(value: unknown): unknown {
+  if (value instanceof URL) return outlineOf(value.href);
+  if (typeof value === 'string') return value.length > MAX_NAME_LENGTH ? value.slice(0, HEAD_LENGTH) : value;
+  const isBytes = ArrayBuffer.isView(value) || Array.isArray(value);
+  if (typeof value !== 'object' || value === null || isBytes) return undefined;
+  const fields = Object.entries(value).filter(([field]) => !OPTION_FIELDS.includes(field));
+  return Object.fromEntries(fields.map(([field, inner]) => [field, outlineOf(inner)]));
 }

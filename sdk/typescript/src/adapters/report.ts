@@ -5,6 +5,7 @@ export interface Report {
   finish?: string;
   usage?: Record<string, number>;
   files_left_out?: number;
+  rungs?: unknown;
   prompt_sum?: number;
 }
 

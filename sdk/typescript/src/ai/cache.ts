@@ -6,11 +6,8 @@ import type { LanguageModel } from 'ai';
 import { withDefaultBreakpoints, withRecallBreakpoints, type ModelCall } from './breakpoints.js';
 import { nameOf } from './last-model.js';
 import { resolveModel } from './old-files.js';
-import { BREAKPOINTS_REJECTED, cacheOf, isAboutBreakpoints, promptSum } from '../adapters/caching.js';
+import { BREAKPOINTS_REJECTED, REJECTIONS, cacheOf, isAboutBreakpoints, promptSum } from '../adapters/caching.js';
 import type { TurnRecord } from '../types.js';
-
-/** The statuses with which providers and proxies reject a field. */
-const REJECTIONS: unknown[] = [400, 422];
 
 /** The breakpoints of one reply's calls. */
 export class ReplyCache {

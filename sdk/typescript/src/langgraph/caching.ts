@@ -2,9 +2,9 @@
 import { SystemMessage, type BaseMessage } from '@langchain/core/messages';
 import { modelOf } from './model.js';
 import type { Thread } from './thread.js';
-import { BREAKPOINTS_REJECTED, cacheOf, controlsFor, isAboutBreakpoints, promptSum } from '../adapters/caching.js';
+import { BREAKPOINTS_REJECTED, REJECTIONS, cacheOf, controlsFor, isAboutBreakpoints, promptSum } from '../adapters/caching.js';
 import { transportOf } from '../adapters/common.js';
-import { isRejection } from '../adapters/rejection.js';
+import { statusOf } from '../adapters/failure.js';
 
 const BREAKPOINT_FIELDS = ['cache_control', 'prompt_cache_breakpoint', 'prompt_cache_options', 'promptCacheOptions'];
 /** The fields in which models and tools keep their settings. */
@@ -33,7 +33,7 @@ export async function handleCaching<Request extends ModelRequest, Response>(
   try {
     return await handler(marked);
   } catch (error) {
-    if (marked === request || !isRejection(error) || !isAboutBreakpoints(error)) throw error;
+    if (marked === request || !REJECTIONS.includes(statusOf(error)) || !isAboutBreakpoints(error)) throw error;
   }
   const response = await handler(request);
   transportOf(thread.context).warnOnce(BREAKPOINTS_REJECTED, BREAKPOINTS_REJECTED);

@@ -1,6 +1,6 @@
 /** Applies the rule for old files to the model calls of LangChain's `createAgent`. */
 import type { BaseMessage } from '@langchain/core/messages';
-import { callSparingly, hasOldFiles } from '../adapters/old-files.js';
+import { callSparingly, hasOldFiles, type RungHolder } from '../adapters/old-files.js';
 import { withoutStaleThinking } from './thinking.js';
 import type { Thread } from './thread.js';
 
@@ -14,20 +14,29 @@ interface ModelRequest {
   runtime: { configurable?: object };
 }
 
-/** Calls the handler of a middleware. `known` is the number of the state's messages from before this run. */
+interface RunOptions {
+  /** The number of the state's messages from before this run. */
+  known: number;
+  holder: RungHolder;
+  isPrivate: boolean;
+}
+
+/** Calls the handler of a middleware. */
 export async function handleSparingly<Request extends ModelRequest, Response>(
   thread: Thread,
-  known: number,
+  { known, holder, isPrivate }: RunOptions,
   request: Request,
   handler: (request: Request) => Response | Promise<Response>,
 ): Promise<Response> {
   const input = { messages: request.messages, question: questionOf(request, known) };
   if (!hasOldFiles(input)) return handler(request);
-  const { result, leftOut } = await callSparingly(thread.context, nameOf(request), input, (messages, stale) => {
+  if (holder.rungs === undefined) holder.rungs = thread.turnRecord?.rungs;
+  const options = { context: thread.context, model: nameOf(request), holder, isPrivate };
+  const { result, leftOut } = await callSparingly(options, input, (messages, stale) => {
     const valid = withoutStaleThinking(messages, stale).filter(message => message !== undefined);
     return handler({ ...request, messages: valid });
   });
-  if (leftOut > 0) thread.turnRecord &&= { ...thread.turnRecord, files_left_out: leftOut };
+  thread.turnRecord &&= { ...thread.turnRecord, files_left_out: leftOut || undefined, rungs: holder.rungs };
   return result;
 }
 

@@ -29,6 +29,8 @@ export class ThreadErased extends FastpacaError {
 export class Run {
   /** The number of messages that the root graph had when the run began. Infinity if its checkpoint does not say. */
   knownMessages = Infinity;
+  /** See `RungHolder`. */
+  rungs: unknown;
   /** The identity of the thread which it has read or written, if any. */
   private seenThread: string | undefined;
 

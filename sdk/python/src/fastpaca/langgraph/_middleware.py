@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
@@ -34,6 +35,7 @@ class OldFilesMiddleware(AgentMiddleware[Any, Any]):
         self,
         files_of: Callable[[ModelRequest[Any]], OldFiles | None],
         current_thread: Callable[[], Thread],
+        in_worker: Callable[[Callable[[], Any]], Awaitable[Any]],
         is_last: bool,
     ) -> None:
         """`files_of` returns None for a request without old files.
@@ -42,12 +44,14 @@ class OldFilesMiddleware(AgentMiddleware[Any, Any]):
         """
         self._files_of = files_of
         self._current_thread = current_thread
+        self._in_worker = in_worker
         self._is_last = is_last
 
     def wrap_model_call(self, request: ModelRequest[Any], handler: Handler) -> ModelResponse[Any]:
         files = self._files_of(request)
         if files is None:
             return self._call(request, handler)
+        files.start()
         while True:
             try:
                 response = self._call(request.override(messages=files.messages()), handler)
@@ -64,11 +68,12 @@ class OldFilesMiddleware(AgentMiddleware[Any, Any]):
         files = self._files_of(request)
         if files is None:
             return await self._acall(request, handler)
+        await self._in_worker(files.start)
         while True:
             try:
                 response = await self._acall(request.override(messages=files.messages()), handler)
             except Exception as error:
-                if not files.blame(error):
+                if not await self._in_worker(partial(files.blame, error)):
                     raise
             else:
                 files.note_success()

@@ -1,20 +1,23 @@
 """Keeps a file of an earlier question from failing every later turn.
 
-After a rejection, the model gets a note in its place. Notes are for the model's input alone, and
-are never stored.
+After a rejection, the server says which files get a note in their place. Notes are for the model's
+input alone, and are never stored.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
-from typing import Any, Literal
+from typing import Any
 
 from langchain_core.messages import BaseMessage
 
-from .._rejected_files import RejectedFiles
-from ._file_parts import File, describe, file_parts_in, with_notes
-from ._rejection import is_rejection, named_by, of_type_in, speaks_of_files
+from .._network import run as run_blocking
+from .._request import path, request
+from ..errors import FastpacaError
+from ._failure import describe_failure
+from ._file_parts import Part, digest_of, file_parts_in, outline_of, with_notes
+from ._run import Run
 from ._thinking import without_thinking
 from ._thread import Thread
 
@@ -23,97 +26,102 @@ LEFT_OUT = (
     " place; the conversation keeps the files: edit the message with the rejected one, or use a"
     " model that can read it"
 )
-#: Remembered among the digests after one call that has needed notes for no stated reason.
-_SUSPECTED = "suspected"
 #: The fields in which the classes of models have their name, or their API.
 _MODEL_FIELDS = ("model_name", "model", "model_id", "deployment_name", "use_responses_api")
 
 
 class OldFiles:
-    """Chooses the files that one model call goes without."""
+    """The files that one model call goes without. `start` and `blame` block."""
 
     def __init__(
-        self, thread: Thread, model: object, messages: Sequence[BaseMessage], question: int
+        self,
+        thread: Thread,
+        run: Run,
+        model: object,
+        messages: Sequence[BaseMessage],
+        question: int,
+        is_private: bool,
     ) -> None:
-        """`question` is the index of the newest question. The files from there on always stay."""
+        """`question` is the index of the newest question. The files from there on always stay.
+
+        With `is_private`, the server sees no text of the conversation.
+        """
         self._thread = thread
+        self._run = run
+        self._model = model
         self._messages = messages
         self._question = question
-        self._rejected = RejectedFiles(thread.context._core, _name_of(model))
-        self._remembered = set(self._rejected.get())
-        #: The digests of those files.
-        self._left_out = self._remembered - {_SUSPECTED}
-        #: The digests that no error has given a reason for. One such error may be a passing fault.
-        self._doubtful: set[str] = set()
-        # If the user has attached a file again, this call tests it.
-        if self._left_out:
-            self._left_out -= {file.digest for file in self._current}
-        #: Each failure gets one repeat. The second is for an error that has named only some of
-        #: the bad files.
-        self._repeat: Literal["none", "without named", "without all"] = "none"
+        self._is_private = is_private
+        if run.rungs is None:
+            run.rungs = (thread.turn_record or {}).get("rungs")
+        self._advice: dict[str, Any] = {"leave_out": [], "rungs": run.rungs}
 
     @cached_property
-    def _current(self) -> list[File]:
-        return [describe(part) for part in file_parts_in(self._messages[self._question :])]
+    def _files(self) -> list[tuple[Part, dict[str, object]]]:
+        earlier = enumerate(self._messages[: self._question])
+        replied = max((at for at, message in earlier if message.type == "ai"), default=0)
+        files: list[tuple[Part, dict[str, object]]] = []
+        for at, message in enumerate(self._messages):
+            older = "old" if at < replied else "unanswered"
+            age = older if at < self._question else "new"
+            for part in file_parts_in([message]):
+                files.append((part, {"age": age, "digest": digest_of(part)}))
+        return files
 
-    @cached_property
-    def _old(self) -> list[File]:
-        current = {file.digest for file in self._current}
-        earlier = map(describe, file_parts_in(self._messages[: self._question]))
-        return [file for file in earlier if file.digest not in current]
+    def start(self) -> None:
+        """Leaves out what the model has rejected in earlier turns."""
+        if self._run.rungs:
+            self._ask(None)
 
-    def _replaced(self) -> list[File]:
-        if not self._left_out:
-            return []  # without the cost of the digests
-        return [file for file in self._old if file.digest in self._left_out]
+    def blame(self, error: Exception) -> bool:
+        """Reports an error, and returns whether the call should be repeated."""
+        return self._ask(describe_failure(error, self._is_private))
+
+    def _ask(self, error: dict[str, object] | None) -> bool:
+        has_parts = error and not self._is_private
+        call = {
+            "model": _name_of(self._model),
+            "files": [
+                {**file, "part": outline_of(part) if has_parts else None}
+                for part, file in self._files
+            ],
+            "rungs": self._run.rungs,
+            "state": self._advice.get("state"),
+            "error": error,
+        }
+        context = self._thread.context._core
+        route = path("contexts", context.id, "context", "preview")
+        asked = request("POST", route, body={"call": call})
+        try:
+            advice = run_blocking(context._transport.call(asked, context._timeout, "next"))["next"]
+        except FastpacaError:
+            return False  # it must not hide the model's own error
+        self._advice = advice or self._advice
+        return advice is not None
 
     def messages(self) -> list[Any]:
         """Returns the messages with a note for each file that is left out."""
-        replaced = {id(file.part) for file in self._replaced()}
+        replaced = {id(self._files[at][0]) for at in self._advice["leave_out"]}
         last_question = _last_human_in(self._messages)
         served: list[BaseMessage] = []
         follows_note = False
         for at, message in enumerate(self._messages):
-            noted = with_notes(message, lambda part: id(part) in replaced)
+            is_old = at < self._question  # the question may have the same object again
+            noted = with_notes(message, lambda part: id(part) in replaced) if is_old else message
             follows_note = follows_note or noted is not message
             # Claude's thinking is bound to the files before it.
             served += without_thinking(noted, at > last_question) if follows_note else [noted]
         return served
 
-    def blame(self, error: Exception) -> bool:
-        """Leaves out the files that may have caused an error. False says that no repeat helps."""
-        if self._repeat == "without all" or not is_rejection(error):
-            return False
-        old = [file for file in self._old if file.digest not in self._left_out]
-        named = named_by(error, old + self._current)
-        named_old = [file for file in named if file in old]
-        blames_question = named and not named_old
-        if not old or blames_question:
-            return False
-
-        suspects = named_old or of_type_in(error, old)
-        keeps_others = self._repeat == "none" and suspects
-        self._left_out.update(file.digest for file in (suspects if keeps_others else old))
-        is_confirmed = keeps_others or _SUSPECTED in self._remembered or speaks_of_files(error)
-        if not is_confirmed:
-            self._doubtful = {file.digest for file in old}
-        self._repeat = "without named" if keeps_others else "without all"
-        return True
-
     def note_success(self) -> None:
         """Reports the choice and keeps it. Only a success shows that the files were the cause."""
-        kept = self._left_out - self._doubtful
-        if self._doubtful:
-            kept.add(_SUSPECTED)
-        if kept != self._remembered:
-            self._rejected.set(kept)
-        count = len(self._replaced())
-        if count == 0:
-            return
+        self._run.rungs = self._advice.get("rungs") or []
+        count = len(self._advice["leave_out"])
         record = self._thread.turn_record
         if record:
-            record["files_left_out"] = count
-        self._thread.context._core._transport.warnings.once(LEFT_OUT)
+            record.update(files_left_out=count, rungs=self._run.rungs)
+        if count > 0:
+            self._thread.context._core._transport.warnings.once(LEFT_OUT)
 
 
 def question_of(state: Sequence[BaseMessage], messages: Sequence[BaseMessage], known: float) -> int:

@@ -46,6 +46,8 @@ class Run:
         self.seen_thread: str | None = None
         #: The number of messages that the root graph had when the run began, if that is known.
         self.known_messages: float = math.inf
+        #: That field of its newest record, whose step may not be stored yet.
+        self.rungs: list[object] | None = None
         #: The highest id of a root checkpoint for which it has stored writes, or has tried to.
         self.newest_written = ""
         #: Its writes may wait for the next checkpoint, to share a request with that.
