@@ -60,7 +60,7 @@ type Descent struct {
 	NamedRetries int
 	// Repeated says that a second error has ruled out a passing fault.
 	Repeated bool
-	// Doubtful says that a slow download may be the cause, so that the next turn does not start at Rung.
+	// Doubtful says that a slow download or an outage may be the cause, so that the next turn does not start at Rung.
 	Doubtful bool
 	// IsGuess says that the next error is no news for the user, who has not made that call.
 	IsGuess bool
@@ -197,9 +197,11 @@ func (d *Descent) Next(e *Error, call *Call) (bool, error) {
 	}
 	// The rejection of an earlier turn is as good as a second one.
 	isKnown := d.isKnown(named)
-	d.Repeated = d.Repeated || isKnown || call.IsDownload || e.Status == 0
+	// Our breakpoints get one guess after a plain 500. That is mostly an outage, so a later turn has to confirm it.
+	mayBeOutage := causes == byMarks && !markName.MatchString(e.text)
+	d.Repeated = d.Repeated || isKnown || mayBeOutage || call.IsDownload || e.Status == 0
 	mayBeNewDownload := len(named) == 0 && slices.ContainsFunc(call.Files, isNew) && downloadWord.MatchString(e.text)
-	d.Doubtful = !isKnown && (blamesQuestion || mayBeNewDownload || call.IsDownload && e.Status == 0)
+	d.Doubtful = !isKnown && (blamesQuestion || mayBeNewDownload || mayBeOutage || call.IsDownload && e.Status == 0)
 	if causes&byFiles != 0 && d.NamedRetries < maxNamedRetries && len(named) > 0 {
 		found, err := c.try(d.Rung.WithFiles(named), func() {
 			d.NamedRetries++

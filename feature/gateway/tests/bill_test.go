@@ -90,12 +90,27 @@ func TestProxyThatFailsOnOurBreakpointsStillReplies(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		g.reject(500, "'list' object has no attribute 'strip'", containing(`"content":[`))
 		for _, model := range []string{newGPT, claude} {
-			for _, calls := range []int{3, 1, 1} {
+			for _, calls := range []int{2, 2, 1} {
 				before := g.Count()
 				g.send(chat, model, prompted(chat, model, "Be brief.", user("Hi")))
 				require.LessOrEqual(t, g.Count()-before, calls, model)
 			}
 		}
+	})
+}
+
+func TestOutageCostsOneGuessAndNoCache(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		request := prompted(chat, newGPT, "Be brief.", user("Hi"))
+		calls := g.reject(500, "Internal error.", containing("Hi"))
+		require.Equal(t, 500, g.Do("POST", chat, request, "X-Fastpaca-Context", "c").Status)
+		require.Equal(t, 2, *calls)
+
+		g.reject(500, "Internal error.", containing("prompt_cache_breakpoint")) // it passes before the guess
+		g.send(chat, "c", request)
+		g.Intercept(nil)
+		g.send(chat, "c", request)
+		require.Contains(t, g.body(), "prompt_cache_breakpoint")
 	})
 }
 

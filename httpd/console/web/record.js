@@ -62,6 +62,7 @@ export class Turn {
     this.summary = whole(record.summary);
     this.cut = record.cut === true;
     this.filesLeftOut = whole(record.files_left_out);
+    this.hasLostHistory = Boolean(record.history_lost);
     this.partsLeftOut = whole(record.parts_left_out);
     this.notStored = whole(record.not_stored);
     this.notCopied = whole(record.not_copied);

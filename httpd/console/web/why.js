@@ -44,6 +44,7 @@ export function why(turn, context, on) {
     el('p', { class: 'dim' }, facts.flatMap((fact, i) => (i ? [' · ', fact] : [fact]))),
     el('div', { class: 'legend' }, groups, others,
       turn.recallPartial && el('span', { class: 'chip incomplete' }, 'recall searched only a part of the history'),
+      turn.hasLostHistory && el('span', { class: 'chip incomplete' }, 'history lost'),
       turn.filesLeftOut > 0 && el('span', { class: 'chip incomplete' }, `${some(turn.filesLeftOut, 'file')} left out`),
       turn.partsLeftOut > 0 && el('span', { class: 'chip incomplete' }, `${some(turn.partsLeftOut, 'part')} of replies left out after an error`),
       turn.notStored > 0 && el('span', { class: 'chip edited' }, `${some(turn.notStored, 'more message')} that only the client has`),
