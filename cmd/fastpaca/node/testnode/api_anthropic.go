@@ -20,6 +20,9 @@ func anthropicBlocks(m Message) (blocks []Doc) {
 	if m.Role == "tool" {
 		return []Doc{{"type": "tool_result", "tool_use_id": m.CallID, "content": m.Text}}
 	}
+	if m.Thought != "" {
+		blocks = append(blocks, Doc{"type": "thinking", "thinking": m.Thought, "signature": signatureOf(m.Thought)})
+	}
 	if m.Text != "" {
 		blocks = append(blocks, Doc{"type": "text", "text": m.Text})
 	}
@@ -72,6 +75,10 @@ func decodeAnthropic(body Doc, _ map[string]Doc) (messages []Message, err error)
 		results := 0
 		for j, block := range docs(item["content"]) {
 			switch block["type"] {
+			case "thinking":
+				if block["signature"] == signatureOf(str(block["thinking"])) {
+					m.Thought = str(block["thinking"])
+				}
 			case "tool_use":
 				m.Calls = append(m.Calls, ToolCall{str(block["id"]), str(block["name"]), JSON(block["input"])})
 			case "tool_result":
@@ -114,10 +121,18 @@ func replyAnthropic(x *Exchange) (whole Doc, events []Doc) {
 			start = With(block, Doc{"input": Doc{}})
 			delta = Doc{"type": "input_json_delta", "partial_json": JSON(block["input"])}
 		}
+		if block["type"] == "thinking" {
+			start = Doc{"type": "thinking", "thinking": "", "signature": ""}
+			delta = Doc{"type": "thinking_delta", "thinking": block["thinking"]}
+		}
 		events = append(events,
 			Doc{"type": "content_block_start", "index": i, "content_block": start},
-			Doc{"type": "content_block_delta", "index": i, "delta": delta},
-			Doc{"type": "content_block_stop", "index": i})
+			Doc{"type": "content_block_delta", "index": i, "delta": delta})
+		if block["type"] == "thinking" {
+			signature := Doc{"type": "signature_delta", "signature": block["signature"]}
+			events = append(events, Doc{"type": "content_block_delta", "index": i, "delta": signature})
+		}
+		events = append(events, Doc{"type": "content_block_stop", "index": i})
 	}
 	events = append(events, Doc{"type": "message_delta", "delta": Doc{"stop_reason": stop}, "usage": usage}, Doc{"type": "message_stop"})
 	return With(head, Doc{"content": blocks, "stop_reason": stop}), events

@@ -18,6 +18,9 @@ func chatMessage(m Message) Doc {
 	if m.Role == "tool" {
 		result["tool_call_id"] = m.CallID
 	}
+	if m.Thought != "" {
+		result["reasoning_content"] = m.Thought
+	}
 	var calls []Doc
 	for _, call := range m.Calls {
 		calls = append(calls, Doc{"id": call.ID, "type": "function", "function": Doc{"name": call.Name, "arguments": call.Arguments}})
@@ -45,6 +48,7 @@ func encodeChat(history []Message, tools []string) Doc {
 func decodeChat(body Doc, _ map[string]Doc) (messages []Message, err error) {
 	for _, item := range docs(body["messages"]) {
 		m := Message{Role: str(item["role"]), Text: textOf(item["content"]), CallID: str(item["tool_call_id"])}
+		m.Thought = str(item["reasoning_content"])
 		if m.Role == "developer" {
 			m.Role = "system"
 		}
@@ -73,6 +77,9 @@ func replyChat(x *Exchange) (whole Doc, events []Doc) {
 	head := Doc{"id": "chatcmpl-" + x.id, "object": "chat.completion.chunk", "created": 1, "model": x.body["model"]}
 	chunk := func(delta Doc, finish any) {
 		events = append(events, With(head, Doc{"choices": []Doc{{"index": 0, "delta": delta, "finish_reason": finish}}}))
+	}
+	if x.reply.Thought != "" {
+		chunk(Doc{"role": "assistant", "reasoning_content": x.reply.Thought}, nil)
 	}
 	chunk(Doc{"role": "assistant", "content": x.reply.Text}, nil)
 	for i, call := range docs(reply["tool_calls"]) {

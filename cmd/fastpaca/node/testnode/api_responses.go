@@ -63,7 +63,17 @@ func decodeResponses(body Doc, stored map[string]Doc) (messages []Message, err e
 		if item["type"] == "item_reference" {
 			item = stored[id]
 		}
+		last := len(messages) - 1
+		afterThought := last >= 0 && messages[last].Thought != "" && messages[last].content() == ""
 		switch {
+		case item["type"] == "reasoning":
+			thought := textOf(item["summary"])
+			if item["encrypted_content"] != signatureOf(thought) {
+				return nil, fmt.Errorf("the encrypted content of %q could not be verified", id)
+			}
+			messages = append(messages, Message{Role: "assistant", Thought: thought})
+		case item["role"] == "assistant" && afterThought:
+			messages[last].Text = textOf(item["content"])
 		case item["type"] == "function_call":
 			// A call belongs to the reply that the items before it have begun.
 			if len(messages) == 0 || messages[len(messages)-1].Role != "assistant" {
@@ -91,14 +101,24 @@ func replyResponses(x *Exchange) (whole Doc, events []Doc) {
 	}
 	emit("created", Doc{"response": head})
 	output := []Doc{}
+	if x.reply.Thought != "" {
+		part := Doc{"type": "summary_text", "text": x.reply.Thought}
+		item := Doc{"type": "reasoning", "id": "rs_" + x.id, "summary": []Doc{part}, "encrypted_content": signatureOf(x.reply.Thought)}
+		at := Doc{"item_id": item["id"], "output_index": 0, "summary_index": 0}
+		emit("output_item.added", Doc{"output_index": 0, "item": Doc{"type": "reasoning", "id": item["id"], "summary": []Doc{}}})
+		emit("reasoning_summary_part.added", With(at, Doc{"part": With(part, Doc{"text": ""})}))
+		emit("reasoning_summary_text.delta", With(at, Doc{"delta": x.reply.Thought}))
+		emit("output_item.done", Doc{"output_index": 0, "item": item})
+		output = append(output, item)
+	}
 	if x.reply.Text != "" {
 		part := Doc{"type": "output_text", "text": x.reply.Text, "annotations": []Doc{}}
 		item := Doc{"type": "message", "id": "msg_" + x.id, "role": "assistant", "status": "completed", "content": []Doc{part}}
-		at := Doc{"item_id": item["id"], "output_index": 0, "content_index": 0}
-		emit("output_item.added", Doc{"output_index": 0, "item": With(item, Doc{"status": "in_progress", "content": []Doc{}})})
+		at := Doc{"item_id": item["id"], "output_index": len(output), "content_index": 0}
+		emit("output_item.added", Doc{"output_index": len(output), "item": With(item, Doc{"status": "in_progress", "content": []Doc{}})})
 		emit("content_part.added", With(at, Doc{"part": With(part, Doc{"text": ""})}))
 		emit("output_text.delta", With(at, Doc{"delta": x.reply.Text}))
-		emit("output_item.done", Doc{"output_index": 0, "item": item})
+		emit("output_item.done", Doc{"output_index": len(output), "item": item})
 		output = append(output, item)
 	}
 	for i, call := range x.reply.Calls {

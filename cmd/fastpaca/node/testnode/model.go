@@ -1,6 +1,7 @@
 package testnode
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,13 @@ type Message struct {
 	Calls  []ToolCall
 	CallID string // the call that a tool message is the result of
 	Items  []any  // the output items of a reply in Responses, which a client resends
+	// Thought is the reasoning before a reply. Messages and Responses sign it.
+	Thought string
+}
+
+// signatureOf returns the signature, or the encrypted form, of a thought.
+func signatureOf(thought string) string {
+	return base64.StdEncoding.EncodeToString([]byte("signed " + thought))
 }
 
 // ToolCall is a call in a Message.
