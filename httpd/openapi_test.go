@@ -139,6 +139,13 @@ func (o *openapi) checkKeyword(s map[string]any, keyword string, arg, v any, at 
 				}
 			}
 		}
+	case "not":
+		ok = o.check(arg, v, at) != ""
+	case "if": // it is checked with "then"
+	case "then":
+		if o.check(s["if"], v, at) == "" {
+			return o.check(arg, v, at)
+		}
 	case "allOf":
 		for _, sub := range arg.([]any) {
 			if msg := o.check(sub, v, at); msg != "" {

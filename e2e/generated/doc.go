@@ -1,3 +1,3 @@
-// Package generated takes a turn with clients that oapi-codegen and openapi-typescript generate,
-// with their defaults, from the server's OpenAPI document.
+// Package generated tests the server with what tools generate from its OpenAPI document: a turn with
+// the default clients of oapi-codegen and openapi-typescript, and the requests of schemathesis.
 package generated
