@@ -24,7 +24,7 @@ func TestNodeSuites(t *testing.T) {
 		"agents/resent.test.js", "client/for-owner.test.js", "langgraph/fork.test.js", "langgraph/old-files.test.js",
 		"ai/old-files.test.js", "langgraph/cache.test.js", "ai/cache.test.js", "agents/cache.test.js", "client/json.test.js",
 		"client/times.test.js",
-		"langgraph/changes.test.js", "langgraph/delta.test.js",
+		"langgraph/changes.test.js", "langgraph/delta.test.js", "langgraph/deep-agents.test.js",
 	} {
 		t.Run(file, func(t *testing.T) { t.Log(node(t, dir, append(server.Env(), "FIXTURE="+fixture), file)) })
 	}

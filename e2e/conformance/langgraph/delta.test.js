@@ -7,7 +7,7 @@ import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { baseUrl, chatGraph, client as admin, newThread, random } from './rig.js';
 
-/** The state of Deep Agents. A file is seldom written, so that channel has no snapshot. */
+/** A state with snapshots every few steps. A file is seldom written, so that channel has no snapshot. */
 function stateOf(snapshotFrequency, hasFiles = true) {
   const messages = () => new DeltaChannel(messagesDeltaReducer, { snapshotFrequency });
   const files = () => new DeltaChannel((old, writes) => [...(old ?? []), ...writes], { snapshotFrequency });
