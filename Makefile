@@ -21,6 +21,7 @@ FUZZTIME ?= 30s
 .PHONY: test test-mac lint test-full test-race test-e2e test-all test-long test-deps vet-darwin vulncheck searches skips slowest
 .PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-kinds test-model test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
+.PHONY: test-programs test-latest
 .PHONY: test-earlier test-image test-image-deps test-nomad test-nomad-deps archive-outage silence proxies bench bench-peers fuzz
 # The suites have deadlines, and share bin/.
 .NOTPARALLEL:
@@ -188,7 +189,7 @@ test-e2e: e2e integration jepsen-short ## all that needs the binary or another p
 
 test-all: test lint test-mac test-full test-race test-e2e ## test, lint, test-mac, test-full, test-race and test-e2e, as CI runs them
 
-test-long: upgrade-all jepsen planted sim searches test-earlier test-image test-nomad ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, the image, Nomad
+test-long: upgrade-all jepsen planted sim searches test-earlier test-programs test-image test-nomad ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, real programs, the image, Nomad
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -228,6 +229,15 @@ test-kinds: $(if $(FASTPACA_BIN),,build) ## the table of default windows in each
 
 test-earlier: build $(REPORTER) ## the adapters and the gateway with earlier versions of the frameworks and SDKs
 	FASTPACA_TEST_EARLIER=1 $(SUITE) ./e2e/conformance ./e2e/gateway ./e2e/agents ./e2e/gosdk
+
+test-programs: build $(REPORTER) ## LiteLLM, Open WebUI and frameworks through the gateway, and a long run of schemathesis; needs Java 25, Maven and 3 GB
+	sdk/python/test-envs.sh install frameworks
+	sdk/python/test-envs.sh install open-webui
+	FASTPACA_TEST_PROGRAMS=1 $(SUITE) ./e2e/programs ./e2e/generated
+
+test-latest: ## test-sdk and test-programs with the latest releases of npm's and PyPI's packages, instead of the locked ones
+	export FASTPACA_TEST_LATEST="$$(date +%s)" && sdk/python/test-envs.sh upgrade && sdk/python/test-envs.sh && \
+	  $(MAKE) -k test-sdk test-programs
 
 test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of integration
 	$(SUITE) ./e2e/gateway $(if $(FASTPACA_TEST_MODEL_URL),,./e2e/browser) -run '^TestModel(Bill)?$$'

@@ -39,6 +39,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - run: apt-get update && apt-get install -y maven
       - run: make test-deps test-image-deps test-nomad-deps
       - run: make test-long --keep-going
       - uses: actions/upload-artifact@v4

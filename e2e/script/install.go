@@ -26,8 +26,9 @@ func Install(t testing.TB) string {
 	must(t, err)
 	lock, err := os.ReadFile("package-lock.json")
 	must(t, err)
-	earlier := earlierPackages(t)
-	want := append(lock, strings.Join(earlier, "\n")...)
+	others := otherPackages(t)
+	want := append(lock, strings.Join(others, "\n")...)
+	want = append(want, os.Getenv(latestVariable)...)
 	installed := filepath.Join(dir, "installed.json") // written last
 	have, _ := os.ReadFile(installed)
 	for _, pattern := range []string{"*.js", "*.ts", "*.json", "*/*.js"} {
@@ -44,9 +45,9 @@ func Install(t testing.TB) string {
 	if !bytes.Equal(have, want) {
 		must(t, os.RemoveAll(installed)) // a failure may leave a mix of versions
 		run(t, dir, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
-		if len(earlier) > 0 {
+		if len(others) > 0 {
 			flags := []string{"install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund"}
-			run(t, dir, "npm", append(flags, earlier...)...)
+			run(t, dir, "npm", append(flags, others...)...)
 		}
 		must(t, os.WriteFile(installed, want, 0o644))
 	}

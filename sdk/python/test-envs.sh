@@ -4,16 +4,25 @@
 #   test-envs.sh                 creates those of the tests (make test-deps)
 #   test-envs.sh install NAME    creates an environment if it is missing, and prints its interpreter
 #   test-envs.sh path NAME       prints an environment's interpreter, or fails if it is missing
-#   test-envs.sh upgrade         rewrites requirements.lock with the latest releases
+#   test-envs.sh upgrade         rewrites the lock files with the latest releases
 #
 # uv installs the dependency groups of pyproject.toml from PyPI, in the versions of requirements.lock.
+# The programs of e2e/programs pin their own dependencies, so their environments have lock files there.
 # An interpreter that is not on PATH, as python3.10 for example, comes from conda-forge.
 set -eu
 
 script=$0
 here=$(cd "$(dirname "$0")" && pwd)
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/fastpaca/tools
+programs=$(cd "$here/../../e2e/programs" && pwd)
 lock=$here/requirements.lock
+program_locks=$programs
+# make test-latest has lock files of its own, so that the checkout stays unchanged.
+if [ -n "${FASTPACA_TEST_LATEST:-}" ]; then
+	program_locks=$tools/latest
+	mkdir -p "$program_locks"
+	lock=$program_locks/requirements.lock
+fi
 oldest=3.10
 newest=3.15
 
@@ -24,7 +33,10 @@ spec() {
 	newest) echo $newest dev ;;
 	bench-adapters) echo $newest bench-adapters ;;
 	bench-turns) echo "$(cat "$here/../../bench/apps/python/.python-version")" bench-turns ;;
-	*) echo "unknown environment '$1': use oldest, newest, bench-adapters or bench-turns" >&2 && exit 2 ;;
+	frameworks) echo $newest frameworks ;;
+	# Open WebUI supports no later Python.
+	open-webui) echo 3.12 open-webui ;;
+	*) echo "unknown environment '$1': use oldest, newest, bench-adapters, bench-turns, frameworks or open-webui" >&2 && exit 2 ;;
 	esac
 }
 
@@ -32,7 +44,11 @@ spec() {
 directory() {
 	wanted=$(spec "$1") || exit
 	groups=$(sed -n '/^\[dependency-groups\]/,/^\[/p' "$here/pyproject.toml")
-	sum=$(echo "$wanted $groups" | cat - "$lock" | cksum | cut -d ' ' -f 1)
+	if [ -e "$program_locks/$1.lock" ]; then
+		sum=$(echo "$wanted" | cat - "$program_locks/$1.lock" | cksum | cut -d ' ' -f 1)
+	else
+		sum=$(echo "$wanted $groups" | cat - "$lock" | cksum | cut -d ' ' -f 1)
+	fi
 	echo "$tools/python-$1-$sum"
 }
 
@@ -57,7 +73,7 @@ interpreter() {
 
 # run_uv runs the locked version of uv, which pip installs first.
 run_uv() {
-	version=$(sed -n 's/^uv==//p' "$lock")
+	version=$(sed -n 's/^uv==//p' "$here/requirements.lock")
 	home=$tools/uv-$version
 	if [ ! -x "$home/bin/uv" ]; then
 		base=$(interpreter $newest)
@@ -76,9 +92,13 @@ install() {
 	python=$(interpreter "${wanted% *}")
 	rm -rf "$dir"
 	run_uv venv --no-project --python "$python" "$dir"
-	# The tests write no bytecode, so each process would compile the frameworks again.
-	run_uv pip install --python "$dir/bin/python" --compile-bytecode --only-binary :all: \
-		--constraints requirements.lock --group "${wanted#* }"
+	if [ -e "$program_locks/$1.lock" ]; then
+		run_uv pip sync --python "$dir/bin/python" --only-binary :all: "$program_locks/$1.lock"
+	else
+		# The tests write no bytecode, so each process would compile the frameworks again.
+		run_uv pip install --python "$dir/bin/python" --compile-bytecode --only-binary :all: \
+			--constraints "$lock" --group "${wanted#* }"
+	fi
 	touch "$dir/complete"
 }
 
@@ -107,7 +127,13 @@ upgrade)
 	python=$(interpreter $newest)
 	run_uv pip compile --upgrade --universal --python "$python" --python-version $oldest --no-annotate \
 		--group installer --group dev --group bench-adapters --group bench-turns \
-		--custom-compile-command 'sdk/python/test-envs.sh upgrade' --output-file requirements.lock
+		--custom-compile-command 'sdk/python/test-envs.sh upgrade' --output-file "$lock"
+	for name in frameworks open-webui; do
+		wanted=$(spec $name)
+		run_uv pip compile --upgrade --python "$python" --python-version "${wanted% *}" --no-annotate --only-binary :all: \
+			--excludes "$programs/excluded.in" "$programs/$name.in" \
+			--custom-compile-command 'sdk/python/test-envs.sh upgrade' --output-file "$program_locks/$name.lock"
+	done
 	;;
 *)
 	echo "unknown command '$1': use install, path or upgrade" >&2
