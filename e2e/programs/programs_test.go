@@ -18,6 +18,7 @@ import (
 const (
 	gpt    = "gpt-6.1-terra"
 	claude = "claude-opus-5-6"
+	local  = "local"
 	// modelLimit is never reached, so each rejection is a fault.
 	modelLimit = 1_000_000
 )
@@ -40,7 +41,7 @@ type program struct {
 var programs = []program{
 	{name: "LiteLLM proxy, Chat Completions to Claude", edits: true, dropsReasoning: true, upstream: liteLLM(claude), command: pydanticAI(chatModel)},
 	{name: "LiteLLM proxy, Responses to Claude", edits: true, dropsReasoning: true, upstream: liteLLM(claude), command: pydanticAI()},
-	{name: "LiteLLM proxy, Messages to GPT", edits: true, dropsReasoning: true, upstream: liteLLM(gpt), command: pydanticAI(anthropicModel)},
+	{name: "LiteLLM proxy, Messages to vLLM", edits: true, dropsReasoning: true, upstream: liteLLM(local), command: pydanticAI(anthropicModel)},
 	{name: "LitellmModel, gateway", edits: true, splitsCalls: true, command: agentsWithGateway},
 	{name: "LitellmModel, session with Claude", edits: true, splitsCalls: true, command: agentsWithClaude},
 	{name: "LitellmModel, session with Gemini", edits: true, splitsCalls: true, command: agentsWithGemini},
@@ -88,7 +89,9 @@ func newRun(t *testing.T, p program) *run {
 		return r.server.Start(settings)
 	}
 	r.rig = testnode.Attach(t, r.server.URLs, start, nil)
-	r.models = append(r.models, r.rig.AddModel(gpt, modelLimit, answer), r.rig.AddModel(claude, modelLimit, answer))
+	for _, name := range []string{gpt, claude, local} {
+		r.models = append(r.models, r.rig.AddModel(name, modelLimit, answer))
+	}
 	r.env = append(r.env, "FASTPACA_ADDR="+r.rig.URL)
 	r.driverArgs = p.command(r)
 	return r

@@ -102,12 +102,12 @@ const liteLLMAlias = "clerk"
 func liteLLM(model string) func(*run, map[string]string) {
 	return func(r *run, settings map[string]string) {
 		config := r.replace(r.recipe("LiteLLM", "yaml"), "200000", fmt.Sprint(budget*3/2))
-		if model == gpt {
-			config = r.replace(config, "anthropic/"+claude, "openai/"+gpt)
+		if model == local {
+			config = r.replace(config, "anthropic/"+claude, "hosted_vllm/"+local)
 		}
 		r.env = append(r.env,
 			"ANTHROPIC_API_BASE="+r.providerURL, "ANTHROPIC_API_KEY="+testnode.UpstreamKey,
-			"OPENAI_BASE_URL="+r.providerURL+"/v1", "OPENAI_API_KEY="+testnode.UpstreamKey,
+			"HOSTED_VLLM_API_BASE="+r.providerURL+"/v1", "HOSTED_VLLM_API_KEY="+testnode.UpstreamKey,
 			"LITELLM_MASTER_KEY=sk-"+testnode.UpstreamKey)
 		url := r.serve("litellm", "/health/liveliness", r.installed("frameworks", "litellm"), "--config", r.write("litellm.yaml", config))
 		delete(settings, "FASTPACA_DEFAULT_TOKEN_BUDGET")
