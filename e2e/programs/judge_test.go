@@ -78,10 +78,13 @@ func (j *judge) checkReasoning(first, second *testnode.Exchange) {
 	isValid := strings.HasPrefix(testnode.ContentOf(second.Messages), testnode.ContentOf(first.Messages))
 	// The gateway relays a request that fits, rather than a window that lacks some of its messages.
 	mayBeRelayed := j.dropsReasoning && j.wasCut
-	if !isValid || mayBeRelayed {
+	// Split calls are an edit of the reply, which may invalidate its thinking in a window with a cut.
+	question := j.questions[len(j.questions)-1]
+	isEdited := j.splitsCalls && len(skusOf(question)) > 1 && j.wasCut
+	if !isValid || mayBeRelayed || isEdited {
 		return
 	}
-	thought := thoughtBeforeCalls(j.questions[len(j.questions)-1])
+	thought := thoughtBeforeCalls(question)
 	hasThought := slices.ContainsFunc(second.Messages, func(m testnode.Message) bool { return m.Thought == thought })
 	assert.True(j.t, hasThought, "the calls of the current turn have lost their reasoning")
 }
