@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AIMessage, HumanMessage } from '@langchain/core/messages';
-import { Annotation, DeltaChannel, MessagesAnnotation, messagesDeltaReducer } from '@langchain/langgraph';
+import { Annotation, DeltaChannel, MessagesAnnotation, START, StateGraph, messagesDeltaReducer } from '@langchain/langgraph';
 import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { all, baseUrl, chatGraph, client, contextOf, liveView, newThread, texts } from './rig.js';
@@ -46,6 +46,43 @@ for (const [kind, state] of Object.entries(STATES)) {
         if (way === 'purge') assert.doesNotMatch(JSON.stringify(await all(contextOf(saver, thread).messages({ view: 'log' }))), /hunter2/);
       });
     }
+  }
+}
+
+/** Returns a function that asks a graph whose first step calls `meanwhile`, and returns what its model has read. */
+function interrupted(state, saver, thread) {
+  let [prompt, other] = [[], undefined];
+  const graph = new StateGraph(state)
+    .addNode('wait', async () => {
+      await other?.();
+      return {};
+    })
+    .addNode('model', async ({ messages }, config) => {
+      prompt = texts(await saver.window(messages, config));
+      return { messages: [new AIMessage({ id: crypto.randomUUID(), content: 'Yes.' })] };
+    })
+    .addEdge(START, 'wait').addEdge('wait', 'model').compile({ checkpointer: saver });
+  return async (id, { content = id, meanwhile } = {}) => {
+    other = meanwhile;
+    await graph.invoke({ messages: [new HumanMessage({ id, content })] }, { ...thread, durability: 'sync' });
+    return prompt.filter(text => text !== 'Yes.');
+  };
+}
+
+for (const [kind, state] of Object.entries(STATES)) {
+  for (const [way, [remove, remains]] of Object.entries(REMOVALS)) {
+    test(`${way}, ${kind} channel, during a run`, async () => {
+      const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
+      const [ask, chat] = [interrupted(state, saver, thread), contextOf(saver, thread)];
+      await ask('q0');
+      await ask('m1', { content: SECRET });
+      assert.deepEqual(await ask('q2', { meanwhile: () => remove(chat) }), ['q0', ...remains, 'q2']);
+      // Any write of another program makes the run read the live view again.
+      const note = () => chat.append({ role: 'user', content: 'note' });
+      assert.deepEqual(await ask('q3', { meanwhile: note }), ['q0', ...remains, 'q2', 'q3', 'note']);
+      const again = way === 'purge' ? 'm2' : 'm1';
+      assert.ok((await ask(again, { content: SECRET })).includes(SECRET), 'a later run may say it again');
+    });
   }
 }
 

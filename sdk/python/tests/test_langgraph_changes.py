@@ -55,11 +55,14 @@ class Changes(unittest.TestCase):
         self.client = Client(URLS)
         self.addCleanup(self.client.close)
         self.prompt: list[object] = []
+        #: What another program does during a run.
+        self.meanwhile: Callable[[], object] = object
 
     def graph_of(self, client: Client, state: Any) -> Any:
         saver = FastpacaSaver(client)
 
         def reply(now: Any, config: RunnableConfig) -> dict[str, Any]:
+            self.meanwhile()
             self.prompt = [one.content for one in saver.window(now["messages"], config)]
             return {"messages": [AIMessage("Yes.", id=str(uuid.uuid4()))]}
 
@@ -95,6 +98,31 @@ class Changes(unittest.TestCase):
         ask("q4", at=earlier)
         self.assertEqual(questions(self.prompt), ["q0", *remains, "q4"], "time travel")
         self.assertEqual("hunter2" in decoded(list(chat.messages(live=False))), way != "purge")
+
+    def test_no_run_in_flight_undoes_them(self) -> None:
+        for kind, way in itertools.product(STATES, REMOVALS):
+            with self.subTest(kind=kind, way=way):
+                self.check_in_flight(STATES[kind], way)
+
+    def check_in_flight(self, state: Any, way: str) -> None:
+        config, graph = new_thread(), self.graph_of(self.client, state)
+        chat = self.client.context(graph.checkpointer.context_id(*config["configurable"].values()))
+        remove, remains = REMOVALS[way]
+
+        def ask(id: str, text: str = "", meanwhile: Callable[[], object] = object) -> list[object]:
+            self.meanwhile = meanwhile
+            given = {"messages": [HumanMessage(text or id, id=id)]}
+            graph.invoke(given, config, durability="sync")
+            return questions(self.prompt)
+
+        ask("q0")
+        ask("m1", SECRET)
+        self.assertEqual(ask("q2", meanwhile=lambda: remove(chat)), ["q0", *remains, "q2"])
+        # Any write of another program makes the run read the live view again.
+        noted = ask("q3", meanwhile=lambda: chat.append({"role": "user", "content": "note"}))
+        self.assertEqual(noted, ["q0", *remains, "q2", "q3", "note"])
+        again = "m2" if way == "purge" else "m1"
+        self.assertIn(SECRET, ask(again, SECRET), "a later run may say it again")
 
     def test_a_purge_erases_an_input_without_an_id(self) -> None:
         config, graph = new_thread(), self.graph_of(self.client, MessagesState)

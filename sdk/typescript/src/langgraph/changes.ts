@@ -77,7 +77,16 @@ export class Changes {
     return false;
   }
 
-  private async isAnnounced(seq: number): Promise<boolean> {
+  /** Returns the key of the live message with this id, if there is one. */
+  async liveKeyOf(id: string): Promise<string | undefined> {
+    const live = (await this.thread.liveView()).findLast(entry => entry.id === id);
+    if (!live) return undefined;
+    await this.adopt(live);
+    return this.thread.keys.get(live.seq);
+  }
+
+  /** Reports whether a saver has taken an entry out of the live view. */
+  async isAnnounced(seq: number): Promise<boolean> {
     if (!this.announced) {
       const records = await Array.fromAsync(this.thread.records<EditsRecord>(idOf('edits'), 1000));
       this.announced = new Set(records.flatMap(({ seqs }) => seqs));
@@ -100,6 +109,15 @@ export async function adoptEntry(thread: Thread, packer: Packer, stored: Entry):
   thread.remember(stored.seq, key);
   const live = (await thread.liveView()).find(({ seq }) => seq === stored.seq);
   if (live) Object.assign(live, { key, foreign: false });
+}
+
+/** Is `Thread.current` for messages. */
+export async function currentMessages(thread: Thread, packer: Packer, messages: readonly BaseMessage[]): Promise<BaseMessage[]> {
+  const changed: Changed = new Map();
+  for (const [id, key] of await thread.replacements()) {
+    changed.set(id, key === undefined ? undefined : await messageOf(JSON.parse(key) as Entry, packer));
+  }
+  return withChanges(messages, changed) as BaseMessage[];
 }
 
 /** Returns a seed or a write in which the changed messages are replaced, or left out. */

@@ -58,6 +58,7 @@
  *   message only if the state has had it. Each checkpoint of the root graph repeats the field.
  * - An edits record precedes a saver's own deletions and replacements, and has their `seqs`. Any other message that has left
  *   the live view was changed by another program, and is loaded so. That holds for checkpoints with `announces`, and for the latest.
+ *   A run in flight takes such a change in place of its own message with that id (departures.ts).
  * - The server rejects an append with `409` and `purged_ids` if a conversation message or `message_ids` has the id of a purged message.
  *   The purge itself replaces the records that have its text (store/checkpoints).
  *

@@ -31,6 +31,8 @@ export class Run {
   knownMessages = Infinity;
   /** See `RungHolder`. */
   rungs: unknown;
+  /** The version at which it has first seen its thread. */
+  firstVersion: number | undefined;
   /** The identity of the thread which it has read or written, if any. */
   private seenThread: string | undefined;
 
@@ -40,8 +42,9 @@ export class Run {
   ) {}
 
   /** Ties the run to the first thread that it sees. */
-  noteThread(identity: string | undefined): void {
+  noteThread(identity: string | undefined, version: number | undefined): void {
     this.seenThread ??= identity;
+    this.firstVersion ??= version;
   }
 
   /** Ties the run to a thread that was erased before the run could read it. */

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from langgraph.checkpoint.serde.base import SerializerProtocol
@@ -53,8 +53,8 @@ class Batch:
     """Entries to append after `last_seq`. Their seqs hold if nothing else is written first.
 
     `stored` maps the keys of messages and files to seqs, and `lists` are candidates for a base,
-    oldest first. The batch changes no argument, and collects what it adds in `new_keys` and
-    `new_lists`.
+    oldest first. `current` returns the messages to store for a list. The batch changes no argument,
+    and collects what it adds in `new_keys` and `new_lists`.
     """
 
     def __init__(
@@ -64,7 +64,7 @@ class Batch:
         stored: Mapping[bytes, int],
         live: LiveMessages,
         lists: Sequence[StoredList],
-        purged: Container[object],
+        current: Callable[[Sequence[Keyed]], Sequence[Keyed]],
     ) -> None:
         self.entries: list[Message] = []
         self.new_keys: dict[bytes, int] = {}
@@ -74,7 +74,7 @@ class Batch:
         self._stored = stored
         self._live = live
         self._lists = lists
-        self._purged = purged
+        self._current = current
 
     def add(self, entry: Message) -> int:
         """Adds an entry and returns its seq."""
@@ -96,8 +96,8 @@ class Batch:
         value = self.value(captured)
         return value if len(value["data"]) <= INLINE_MAX else self.record(["value"], [value])
 
-    def _list(self, messages: list[Keyed]) -> int:
-        messages = [one for one in messages if one.message.id not in self._purged]
+    def _list(self, messages: Sequence[Keyed]) -> int:
+        messages = self._current(messages)
         # By place first: equal messages without ids have one key, but each has its own seq.
         places = zip(messages, self._live.keys, self._live.seqs, strict=False)
         seqs = [seq if one.key == key else self._seq_of(one) for one, key, seq in places]

@@ -18,6 +18,7 @@ from langchain_core.runnables import RunnableConfig
 
 from ..errors import FastpacaError
 from ._keys import KeyMemo
+from ._values import Keyed
 
 #: Only the config of a run has this key. Any other config is the application's, and stays as it is.
 _RUNTIME = "__pregel_runtime"
@@ -44,6 +45,10 @@ class Run:
         self.context_id = context_id
         #: The identity of the thread which it has read or written, if any.
         self.seen_thread: str | None = None
+        #: The version at which it has first seen that thread.
+        self.first_version: int | None = None
+        #: By seq, the edits that other programs have made of its messages since then.
+        self.edits: dict[int, Keyed | None] = {}
         #: The number of messages that the root graph had when the run began, if that is known.
         self.known_messages: float = math.inf
         #: That field of its newest record, whose step may not be stored yet.
@@ -59,9 +64,11 @@ class Run:
         #: meanwhile. Only that state can tell which of the run's messages were purged.
         self.thread: object = None
 
-    def note_thread(self, identity: str | None) -> None:
+    def note_thread(self, identity: str | None, version: int | None) -> None:
         """Ties the run to the first thread that it sees."""
         self.seen_thread = self.seen_thread or identity
+        if self.first_version is None:
+            self.first_version = version
 
     def has_lost_thread(self, identity: str | None) -> bool:
         """`identity` is that of the thread which has the id now, or None."""
