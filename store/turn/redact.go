@@ -179,21 +179,20 @@ func (m *matcher) revives(reached uint64) bool {
 	if !m.sent.has(m.newest) {
 		return false
 	}
-	hash := m.sent.list[m.newest].hash
 	isWholeThread := m.Relation == Restarts && !m.Quotes || m.Record && m.sent.count() == 1
 	if isWholeThread {
-		return m.rememberedAnywhere()[hash]
+		return m.hasNewestInput(m.rememberedAnywhere())
 	}
 	if m.repeatsPurgedVisit() {
 		return true
 	}
 	// No question has followed the purged one.
 	afterLastQuestion, _ := m.placesAfter(m.stored.firstQuestion(0))
-	if m.remembered(max(afterLastQuestion, reached+1), m.log.Last())[hash] {
+	if m.hasNewestInput(m.remembered(max(afterLastQuestion, reached+1), m.log.Last())) {
 		return true
 	}
 	// It was the next question after the request's history.
-	return m.Quotes && reached > 0 && m.purgedBetween(reached, m.questionAfter(reached))[hash]
+	return m.Quotes && reached > 0 && m.hasNewestInput(m.purgedBetween(reached, m.questionAfter(reached)))
 }
 
 // questionAfter returns the next place with a live question, or the one after the last.

@@ -131,6 +131,11 @@ func (m *matcher) judge(g gap) {
 		}
 	}
 
+	// A joined reply after a question also stands for the earlier replies of its answer.
+	precedesJoined := len(sent) > 0 && sent[0].asks() && g.newer.i > 0 && m.sent.list[g.newer.i-1].joined
+	for precedesJoined && len(slots) > 0 && (slots[len(slots)-1].reply || slots[len(slots)-1].step) {
+		slots = slots[:len(slots)-1]
+	}
 	m.noteVersions(sent, slots)
 	for _, e := range sent {
 		switch {

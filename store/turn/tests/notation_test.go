@@ -13,7 +13,8 @@ import (
 //	a1   a reply           c1   a tool call, and c1' the same with other arguments
 //	p1   a system message  r1   the result of c1
 //	_    an empty reply    g1   an item of reasoning, in Responses
-//	f1   a photo           any other word is the user's
+//	f1   a photo           k1   a paragraph of its own
+//	any other word is the user's
 //
 // "+" joins the parts of one message: q1+f1 has a photo, a1+c1 is a text before a call, d1+q1 is a question
 // with retrieved text, and a1 is a beginning of a1+more. The part "long" has many tokens. A window may
@@ -46,6 +47,8 @@ func split(word string) (text, photo, call string) {
 		case 'c':
 			call = part
 		case '_':
+		case 'k':
+			texts = append(texts, "\n\n"+marked(part)+"\n\n")
 		case 'l': // long
 			texts = append(texts, marked(part)+testnode.Words(longWords))
 		default:
