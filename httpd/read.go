@@ -52,6 +52,9 @@ func (s *Server) serveContext(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	if withIncarnation {
 		dst = appendIncarnation(dst, &w.View)
+		if w.View.Ext.WasRestored { // like the incarnation, no copy has it
+			dst = append(dst, `,"restored":true`...)
+		}
 	}
 	if withState {
 		dst = w.View.AppendState(dst)

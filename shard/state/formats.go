@@ -73,7 +73,7 @@ package state
 //   - to the defaults in a command, and to the budget in a snapshot or a backup, the Edition;
 //   - to a policy, the bit for a limit that holds (command.go);
 //   - to commands, four clauses (clauses.go);
-//   - to a context in a snapshot or a backup, the members "counting", "pin" and "boundary" (snapshot_more.go);
+//   - to a context in a snapshot or a backup, the members "counting", "pin", "boundary" and "restored" (snapshot_more.go);
 //   - to the records of the cold tier, pieces in place of large copies. The next snapshot rewrites older records (large_copies.go);
 //   - to restores, steps for large fields (staged.go) and for receipts (lost_receipts.go);
 //   - to exports, the fields "counting" and "summary.compact", and the pin in the tally (import_state.go).

@@ -53,7 +53,7 @@ func extBytes(e *Ext) int64 {
 		n += int64(unsafe.Sizeof(ring.Edits{})) + int64(e.Edits.Len()+len(e.Edits.Moved))*int64(unsafe.Sizeof(ring.Range{}))
 	}
 	hasNumbers := e.MetadataVersion+e.Born+e.TTLSeconds > 0 || e.MessageMs != 0
-	hasMarks := e.Tally != (Tally{}) || e.Counting != (Counting{}) || e.Pin != (tally.Pin{})
+	hasMarks := e.WasRestored || e.Tally != (Tally{}) || e.Counting != (Counting{}) || e.Pin != (tally.Pin{})
 	if n == 0 && !e.Tombstoned && !hasNumbers && !hasMarks {
 		return 0
 	}

@@ -24,6 +24,15 @@ func TestRestoreTakesADeletionBack(t *testing.T) {
 	require.Equal(t, CodeNotFound, k.apply(EncodeRestore(nil, []byte("none"))).Code)
 }
 
+func TestSnapshotKeepsTheMarkOfARestore(t *testing.T) {
+	k := newTalk(t, Put{})
+	require.False(t, k.apply(EncodeRestore(nil, talkID)).View.Ext.WasRestored, "it was not deleted")
+	k.apply(EncodeDelete(nil, talkID))
+	k.apply(EncodeRestore(nil, talkID))
+	k.reload()
+	require.True(t, k.view().Ext.WasRestored)
+}
+
 func TestRestoreNeedsRules(t *testing.T) {
 	m := machineAt(0, RulesFirst)
 	var res Result

@@ -36,6 +36,7 @@ import (
 //	counting: see counting.go                  Ext.Counting; from RulesWindows on
 //	pin:      see pin.go                       Ext.Pin; from RulesWindows on
 //	boundary: see boundary.go                  Ext.Boundary; from RulesWindows on
+//	restored: nothing                          Ext.WasRestored; from RulesWindows on
 //	staged:   see staged.go                    from RulesWindows on
 //	entry:    u64                              Context.entry; from RulesLive on
 //	due:      i64                              dueFrom, derived; from RulesKeep on
@@ -66,6 +67,7 @@ const (
 	moreCounting  = 27
 	morePin       = 28
 	moreBoundary  = 29
+	moreRestored  = 30
 	moreStaged    = 31
 
 	moreEntry = 32 // behind all that appendMore appends
@@ -153,6 +155,9 @@ func appendMore(dst []byte, x *Ext) []byte {
 	}
 	if x.Boundary != nil {
 		dst = appendBoundary(dst, x.Boundary)
+	}
+	if x.WasRestored {
+		dst = appendMember(dst, moreRestored, 0)
 	}
 	if x.staged.size() > 0 {
 		dst = x.staged.appendTo(dst)
@@ -267,6 +272,8 @@ func (d *stateDecoder) more(x *Ext, read Extent) (entry uint64) {
 			x.Pin = decodePin(&v)
 		case tag == moreBoundary:
 			x.Boundary = decodeBoundary(&v)
+		case tag == moreRestored:
+			x.WasRestored = true
 		case tag == moreStaged:
 			x.staged = staged{v.Take(len(v.Rest))}
 		case tag == moreEntry:

@@ -82,6 +82,8 @@ type contextEntry struct {
 	LastMessageAt string `json:"last_message_at"`
 	// Incarnation is set if the request was for it, and the node is new enough.
 	Incarnation string `json:"incarnation"`
+	// Restored says that the store has taken a deletion back. It comes with Incarnation.
+	Restored bool `json:"restored"`
 	// Edited says that messages were replaced or removed, and Edits which.
 	Edited bool            `json:"edited"`
 	Edits  json.RawMessage `json:"edits"`

@@ -110,12 +110,15 @@ func (t *target) hasMovedOn() bool {
 }
 
 // wasRestored reports whether a context that is deleted in the file has been restored in the store since. It might
-// instead be the copy of an import that was interrupted just before the deletion. That has one version for each
-// batch, and so looks like its original only if that was written at once too.
+// instead be the copy of an import that was interrupted just before the deletion.
 func (t *target) wasRestored() bool {
 	if !t.isStoreNewer() || t.has() < t.entry.LastSeq {
 		return false
 	}
+	if t.there.Restored {
+		return true
+	}
+	// A restore under 0.13 has left no mark. A copy has one version for each batch, and most originals have more.
 	written := t.batchCount
 	if t.entry.Edits != nil {
 		written++

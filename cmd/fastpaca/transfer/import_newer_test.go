@@ -60,6 +60,32 @@ func TestImportUndoesNothingNewer(t *testing.T) {
 	require.Contains(t, s.do("GET", contextPath("erased"), ""), `"user":"eve"`)
 }
 
+func TestImportDeletesOnlyAnUnfinishedCopy(t *testing.T) {
+	s, copied := openTestStore(t, shard.Options{}), openTestStore(t, shard.Options{})
+	s.do("POST", contextPath("c")+"/messages?create=true", `{"message":{"role":"user","content":"Hi."}}`)
+	active := string(s.export())
+	s.do("DELETE", contextPath("c"), "")
+	file := string(s.export())
+	statusAfterImport := func(s *testStore) string {
+		code, said := s.importText(file)
+		require.Zero(t, code, said)
+		return s.do("GET", contextPath("c"), "")
+	}
+
+	// This is what an import leaves if it ends just before the deletion.
+	code, said := copied.importText(active)
+	require.Zero(t, code, said)
+	nextMillisecond()
+	copied.do("PUT", contextPath("c"), `{}`)
+	require.Contains(t, statusAfterImport(copied), `"status":"tombstoned"`)
+
+	for _, store := range []*testStore{s, copied} {
+		nextMillisecond()
+		store.do("POST", contextPath("c")+"/restore", "")
+		require.Contains(t, statusAfterImport(store), `"status":"active"`)
+	}
+}
+
 func TestImportSkipsOnlyWhatWasErased(t *testing.T) {
 	s := openTestStore(t, shard.Options{})
 	s.chat("aged", `{}`, 1)

@@ -294,6 +294,11 @@ export interface components {
             /** @description With incarnation=true: differs between contexts that have had the same id. Opaque. */
             incarnation?: string;
             /**
+             * @description With incarnation=true in a GET: a soft deletion has been taken back.
+             * @constant
+             */
+            restored?: true;
+            /**
              * @description Messages were replaced or removed.
              * @constant
              */
