@@ -115,10 +115,9 @@ func (op *Op) markedPurgedIDs() (ids []string) {
 	return ids
 }
 
-// checkSaverIDs rejects an append in which a saver stores a purged message again. The error names the ids, so
-// that the saver can go on without them.
-func (op *Op) checkSaverIDs() error {
-	marked := op.markedPurgedIDs()
+// rejectPurgedIDs rejects a write that stores a purged message again. marked are those of its ids that have the
+// mark of a purge. The error names the ids, so that the client can go on without them.
+func (op *Op) rejectPurgedIDs(marked []string) error {
 	if len(marked) == 0 {
 		return nil
 	}

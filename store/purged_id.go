@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -49,7 +50,25 @@ func (op *Op) checkNotStale(w *Write) error {
 	if op.isSuccessor() && op.bringsHistory(w) && op.peekHead() == state.CodeOK && op.View.Last == 0 {
 		return op.CheckNotPurged()
 	}
-	return op.checkSaverIDs()
+	return op.rejectPurgedIDs(op.markedPurgedIDs())
+}
+
+// checkRewriteNotStale returns an error if the parsed rewrite would bring a purged message back, as that of a stale
+// tab does from the first message that the store lacks.
+func (op *Op) checkRewriteNotStale() error {
+	if op.stored == nil || len(op.stored.PurgedIDs) == 0 {
+		return nil
+	}
+	var marked []string
+	for i := range op.Parser.Len() {
+		if len(op.Parser.ID(i)) == 0 {
+			continue
+		}
+		if id := jsonscan.Text(nil, op.Parser.ID(i)); op.stored.HasPurgedID(op.ID, id) {
+			marked = append(marked, string(id))
+		}
+	}
+	return op.rejectPurgedIDs(marked)
 }
 
 // bringsHistory reports whether the parsed write has a history.

@@ -51,6 +51,20 @@ func TestPurgeOfAMessage(t *testing.T) {
 	}
 }
 
+func TestRewriteStoresNoPurgedMessage(t *testing.T) {
+	c := httpdtest.NewChat(t)
+	secret, reply := apiclient.Message("q1", "user", "secret"), apiclient.Message("a1", "assistant", "I see.")
+	c.Do("POST", c.Base+"/messages", `{"messages":[`+secret+`,`+reply+`]}`).Want(t, 201)
+	c.Do("POST", c.Base+"/messages/q1/purge", ``).Want(t, 202)
+	stale := `{"from":"a1","messages":[` + secret + `,` + reply + `]}`
+	require.Contains(t, c.Do("POST", c.Base+"/rewrite", stale).Want(t, 409), `"purged_ids":["q1"]`)
+	c.Sees("I see.")
+
+	sameWords := `{"from":"a1","messages":[` + apiclient.Message("q2", "user", "secret") + `]}`
+	c.Do("POST", c.Base+"/rewrite", sameWords).Want(t, 200, 201)
+	c.Sees("secret")
+}
+
 // TestRetryOfAPurgedWrite: the retry of a request whose message was purged meanwhile gets its first
 // answer, and brings no text back.
 func TestRetryOfAPurgedWrite(t *testing.T) {

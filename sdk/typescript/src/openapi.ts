@@ -47,7 +47,7 @@ export interface components {
              * @description Seq of the newest message, with error conflict of an import that does not follow it, or of a summary beyond it.
              */
             last_seq?: number;
-            /** @description With `conflict`: the purged messages that a LangGraph saver has sent again. */
+            /** @description With `conflict`: the purged messages that a rewrite or a LangGraph saver has sent again. */
             purged_ids?: string[];
             /**
              * Format: int64
