@@ -271,6 +271,7 @@ searches: ## property tests with more seeds than make test-full
 	$(SEARCH) ./window -run '^TestContract$$' -seeds 42
 	$(SEARCH) ./httpd -run '^TestPurgesFollowMoves$$' -move-seeds 2000
 	$(SEARCH) -tags fewshards ./archive/tests -run '^TestIdleChatsAreNotRead$$' -quiet-for 1h
+	FASTPACA_TEST_ALL=1 $(SEARCH) ./e2e/conformance -run '^TestNothingErasedReturns$$' -all-erasures
 	FASTPACA_TEST_ALL=1 TASK_STEPS=300 $(SEARCH) ./e2e/conformance -run '^Test(SameAsOwnMemory|AITask)$$' -differential-seeds 100
 
 sim: ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it

@@ -66,6 +66,10 @@ type plot struct {
 	// Early has the application redact before the adapter's hook: in an Agents session's input
 	// callback, or in an earlier middleware of LangChain.
 	Early bool `json:"early"`
+	// MayFail has the user go on after a turn that has failed.
+	MayFail bool `json:"may_fail"`
+	// Shown are the questions and replies that a page has before the first turn, if it sends its own copy.
+	Shown []string `json:"shown"`
 
 	model *scriptedModel
 }
@@ -78,6 +82,8 @@ type plotTurn struct {
 	Abandons bool `json:"abandons"`
 	// Stops has the user stop the run when GET ModelURL/stalled returns.
 	Stops bool `json:"stops"`
+	// Awaits is a URL to get before the turn.
+	Awaits string `json:"awaits"`
 }
 
 func generatePlot(seed int) *plot {

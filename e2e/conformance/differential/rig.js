@@ -12,12 +12,13 @@ export const redact = value => JSON.parse(JSON.stringify(value).replaceAll('secr
 /** Calls `play` for each turn, with a signal that aborts when the user stops it. */
 export async function playTurns(plot, play) {
   for (const turn of plot.turns) {
+    if (turn.awaits) await fetch(turn.awaits);
     const stop = new AbortController();
     const stopped = turn.stops && fetch(`${plot.model_url}/stalled`).then(() => stop.abort());
     try {
       await play(turn, stop.signal);
     } catch (error) {
-      if (!stop.signal.aborted) throw error;
+      if (!stop.signal.aborted && !plot.may_fail) throw error;
     }
     await stopped;
   }

@@ -28,9 +28,12 @@ async def play_turns(play: Callable[[Fields, Fields], Coroutine[Any, Any, None]]
     """Calls `play` with each plot and turn, and cancels it when the user stops."""
     for plot in json.loads(Path(sys.argv[1]).read_text()):
         for turn in plot["turns"]:
+            if turn["awaits"]:
+                await asyncio.to_thread(urlopen, turn["awaits"], timeout=60)
             task = asyncio.create_task(play(plot, turn))
             if turn["stops"]:
                 await asyncio.to_thread(urlopen, plot["model_url"] + "/stalled", timeout=60)
                 task.cancel()
-            with contextlib.suppress(asyncio.CancelledError):
+            failures = (Exception,) if plot["may_fail"] else ()
+            with contextlib.suppress(asyncio.CancelledError, *failures):
                 await task
