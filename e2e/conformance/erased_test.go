@@ -30,8 +30,6 @@ import (
 
 var allErasures = flag.Bool("all-erasures", false, "play each case of TestNothingErasedReturns, and not only a sample")
 
-var sampledDrivers = []string{"LangChain TypeScript", "saveChat"}
-
 type removal string
 
 const (
@@ -177,8 +175,8 @@ func (r *erasureRig) generate() {
 		client := &r.clients[i]
 		for j, removal := range removals {
 			for k, comeback := range comebacks {
-				// The sample has a fifth of the cases, without the drivers that take seconds to start.
-				isSampled := (i+j+k)%len(removals) == 0 && (!client.isDriver || slices.Contains(sampledDrivers, client.name))
+				// The sample has a fifth of the cases, without the frameworks, which take seconds to start.
+				isSampled := (i+j+k)%len(removals) == 0 && (!client.isDriver || client.savesAll)
 				if !isSampled && !*allErasures {
 					continue
 				}
