@@ -62,9 +62,9 @@ var comebacks = []comeback{inFlight, sameProcess, otherProcess, oldSummary, oldE
 
 // erasureLimits are the cases in which the secret returns, by their words in the manual's list.
 var erasureLimits = map[string]func(c *erasure) bool{
-	"A restore of a conversation": func(c *erasure) bool { return c.comeback == oldBackup && c.removal != messagePurge },
-	"A promotion":                 func(c *erasure) bool { return c.comeback == promotion && c.removal.onlyHides() },
-	"A page that saves":           func(c *erasure) bool { return c.client.savesAll && c.removal == redaction },
+	"a restore of a conversation": func(c *erasure) bool { return c.comeback == oldBackup && c.removal != messagePurge },
+	"a promotion":                 func(c *erasure) bool { return c.comeback == promotion && c.removal.onlyHides() },
+	"a page that saves":           func(c *erasure) bool { return c.client.savesAll && c.removal == redaction },
 	"it also undoes a deletion":   func(c *erasure) bool { return c.client.name == "saveChat" && c.removal == deletion },
 	"as in the gateway's `record`": func(c *erasure) bool {
 		return strings.HasPrefix(c.client.name, "gateway record") && c.removal == redaction
