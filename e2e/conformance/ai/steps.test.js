@@ -1,5 +1,6 @@
 // Replies of many steps: what is written, and what the model gets. Each test is a chat.
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { ToolLoopAgent, convertToModelMessages, streamText, tool } from 'ai';
 import { z } from 'zod';
@@ -59,6 +60,17 @@ test('a step is one request and one entry, and an agent keeps its prompt and tas
   }
   await checkRecords('agent', prompts);
   assert.deepEqual((await loadChat('agent', { client })).slice(1), json(page.messages));
+});
+
+test('an agent of an application in CommonJS keeps its own hook', async () => {
+  const { ToolLoopAgent: Required } = createRequire(import.meta.url)('ai');
+  const offered = [];
+  const watching = model(({ prompt, tools: given }) => reads(0)(prompt, offered.push(given.map(({ name }) => name))));
+  const agent = new Required({ model: watching, tools: { ...tools, refund: tools.read }, prepareStep: () => ({ activeTools: ['read'] }) });
+  const page = new Page('required', async request => answerChat(await request.json(), ({ args }) => agent.stream(args), { client }));
+  await page.sendMessage({ text: 'Hello.' });
+  assert.ifError(page.error);
+  assert.deepEqual(offered, [['read']]);
 });
 
 test('what the application adds, redacts or removes', async () => {

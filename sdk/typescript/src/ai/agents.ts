@@ -13,11 +13,33 @@ type Call = { [TAKE_HOOK]?: (hook: unknown) => void } | undefined;
 type Agent = { settings?: { prepareStep?: unknown } };
 type Method = (this: Agent, call: Call, ...rest: unknown[]) => unknown;
 
+type Require = { resolve(name: string): string; cache: Record<string, { exports: object } | undefined> };
+type Runtime = { process?: { getBuiltinModule?(name: string): { createRequire(from: string): Require } } };
+
+let requiredSDK: (() => object | undefined) | undefined;
+
+/** Up to version 6, an application that calls `require('ai')` gets classes of its own. Returns a reader of that module, once it is loaded. */
+function findRequiredSDK(): () => object | undefined {
+  try {
+    const modules = (globalThis as Runtime).process?.getBuiltinModule?.('node:module').createRequire(import.meta.url);
+    const path = modules?.resolve('ai');
+    return () => (path ? modules?.cache[path]?.exports : undefined);
+  } catch {
+    return () => undefined; // a bundle has no packages to resolve
+  }
+}
+
 /** Wraps the agents of the installed AI SDK, once. */
 export function wrapAgents(): void {
+  wrapAgentsOf(ai);
+  requiredSDK ??= findRequiredSDK();
+  wrapAgentsOf(requiredSDK() ?? {});
+}
+
+function wrapAgentsOf(sdk: object): void {
   // AI SDK 5 has only the second name, and bundlers reject an export that a version lacks.
   for (const name of ['ToolLoopAgent', 'Experimental_Agent']) {
-    const Class = Reflect.get(ai, name) as { prototype: Record<string, Method | undefined> } | undefined;
+    const Class = Reflect.get(sdk, name) as { prototype: Record<string, Method | undefined> } | undefined;
     for (const method of ['stream', 'generate']) {
       const original = Class?.prototype[method];
       if (!Class || !original || WRAPPED in original) continue;
