@@ -76,6 +76,9 @@ func readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change, err error)
 			return c, err
 		}
 		c.IfVersion, ifMetadata = guard.IfVersion, guard.IfMetadata
+		if guard.OfImport { // the forks of its conversation have been imported in full
+			c.Kind = 0
+		}
 	case feature.DeleteMessage:
 		c.IfVersion, ifMetadata = p.ifVersion(), p.ifMetadata()
 	}

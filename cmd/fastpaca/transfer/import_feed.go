@@ -32,7 +32,14 @@ func (f *feed) run() error {
 	} else if err != nil {
 		return err
 	}
-	defer f.close(false)
+	err := f.readLines()
+	// The rest of an interrupted export is still to come.
+	_ = f.close(err == errIncomplete) // err says more
+	return err
+}
+
+// readLines reads the records after the header.
+func (f *feed) readLines() error {
 	for {
 		b, err := f.lines.next()
 		if torn := f.lines.torn; errors.Is(err, io.ErrUnexpectedEOF) && isEnd(torn) {
@@ -42,7 +49,6 @@ func (f *feed) run() error {
 		case errors.Is(err, io.EOF) && f.ended:
 			return nil
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			f.flush()
 			return errIncomplete
 		case err != nil:
 			return err
@@ -78,7 +84,7 @@ func (f *feed) line(b []byte) error {
 		if err != nil {
 			return err
 		}
-		if err := f.close(true); err != nil {
+		if err := f.close(false); err != nil {
 			return err
 		}
 		if f.skips = !f.m.selects(entry.ID); !f.skips {
@@ -90,13 +96,16 @@ func (f *feed) line(b []byte) error {
 		if len(l.Missing) > 0 {
 			f.m.bar.say("warning: " + describeMissing(l.Missing))
 		}
-		return f.close(true)
+		return f.close(false)
 	}
 	return nil
 }
 
 // begin hands t to a worker, and makes it the open context.
 func (f *feed) begin(t *target) error {
+	if failure := f.m.failure.Load(); failure != nil {
+		return *failure
+	}
 	if err := f.m.settings.apply(t.entry); err != nil {
 		return err
 	}
@@ -159,9 +168,9 @@ func (f *feed) flush() {
 	f.batch = batch{}
 }
 
-// close ends the open context, if there is one. whole: it is to have all its messages; where it
-// does not, the file is damaged.
-func (f *feed) close(whole bool) error {
+// close ends the open context, if there is one. If it lacks messages, the file is corrupt, unless they may follow
+// in a later run.
+func (f *feed) close(mayResume bool) error {
 	t := f.open
 	if t == nil {
 		return nil
@@ -169,8 +178,9 @@ func (f *feed) close(whole bool) error {
 	f.flush()
 	f.open = nil
 	t.whole = f.next > t.entry.LastSeq
+	t.corrupt = !t.whole && !mayResume
 	close(t.batches)
-	if whole && !t.whole {
+	if t.corrupt {
 		return fmt.Errorf("context %q has %d messages, but %d precede this line; the file is corrupt", t.entry.ID, t.entry.LastSeq, f.next-1)
 	}
 	return nil

@@ -90,7 +90,8 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 	ms := cmp.Or(c.CreatedMs, time.Now().UnixMilli())
 	for message, err := range c.Messages {
 		if err != nil {
-			return errors.Join(err, f.close(false))
+			_ = f.close(false) // err says more
+			return err
 		}
 		ms = cmp.Or(message.TimeMs, ms) // one without a time gets that of the one before
 		t.endsUndated = message.TimeMs == 0
@@ -101,7 +102,7 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 		m.unsent.add(message.JSON)
 		f.add(text)
 	}
-	return errors.Join(f.close(true), f.ctx.Err())
+	return errors.Join(f.close(false), f.ctx.Err())
 }
 
 // userField is the owner's field in the manual's lists and purges.
