@@ -18,7 +18,7 @@ import (
 // streamConfig says where streams find their contexts: with a Router, by way of it.
 func (s *Server) streamConfig() stream.Config {
 	c := stream.Config{
-		Options: s.cfg.Streams, Max: s.cfg.StreamMax, Metrics: s.metrics.streams, Log: s.cfg.Logger,
+		Options: s.cfg.Streams, Max: s.cfg.StreamMax, Metrics: s.metrics.streams, Log: s.cfg.Logger, RoomBytes: s.roomSize(),
 		Here: func(id []byte) (stream.Source, state.Code) { return s.node.Context(id) },
 	}
 	if s.router != nil {
@@ -53,6 +53,7 @@ func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind
 		return nil
 	}
 	p.Guard, p.Client.Share = s.guard(w), s.streamShare(w)
+	p.Client.Caller = callerOf(&w.who)
 	if p.Guard != nil && p.Guard.Shows != nil {
 		p.Guard.Bare, p.Include = !p.Include, true
 	}

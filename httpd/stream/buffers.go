@@ -23,7 +23,7 @@ func (p *buffers) get() *[]byte {
 
 // put takes b back. One that has grown beyond bufferRetain is left to the garbage collector.
 func (p *buffers) put(b *[]byte) {
-	if cap(*b) <= bufferRetain {
+	if cap(*b) > 0 && cap(*b) <= bufferRetain {
 		*b = (*b)[:0]
 		p.pool.Put(b)
 	}

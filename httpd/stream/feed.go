@@ -61,6 +61,7 @@ func lookAgain(wake chan struct{}) {
 
 // localFeed reads from the memory of this node.
 type localFeed struct {
+	stream  *Stream // see startFeed
 	source  Source
 	include bool // message events carry the message
 	cursor  state.Cursor
@@ -147,10 +148,38 @@ func (f *localFeed) lose() bool {
 }
 
 func (f *localFeed) next(dst []byte) (out []byte, e state.Event, ok bool) {
-	if f.lost {
+	if f.lost || f.include && !f.makeRoom(dst) {
 		return dst, e, false
 	}
 	return f.view.NextEvent(dst, &f.cursor, f.include)
+}
+
+// makeRoom takes the room for the next event, and reports whether the feed goes on. It uses the spare capacity of dst.
+func (f *localFeed) makeRoom(dst []byte) bool {
+	// Bounded: it repeats only if a larger message has become the next one during the wait.
+	for {
+		ahead := f.cursor
+		_, e, ok := f.view.NextEvent(dst, &ahead, false)
+		if !ok || e.Kind != state.EventMessage {
+			return true
+		}
+		size := f.view.MessagesLen(e.Seq, e.Seq)
+		if size <= freeEvent {
+			return true
+		}
+		share := &f.stream.share
+		if eventCopies*size <= share.Size() {
+			return true // it has just waited, or the previous message was left out
+		}
+		share.Release()
+		f.rest() // a purge may change the message during the wait
+		if !f.stream.awaitRoom(share, size, nil) {
+			return f.lose()
+		}
+		if !f.look() {
+			return false
+		}
+	}
 }
 
 func (f *localFeed) rest() { f.view.Reset() }

@@ -63,6 +63,8 @@ type Config struct {
 	Max     int // streams of clients at a time; relayShare times as many for other nodes
 	Metrics *Metrics
 	Log     *ops.Logger // nil: no logs
+	// RoomBytes bounds the large events that are being sent; 0: as on a large node.
+	RoomBytes int64
 
 	// Here finds a context on this node, as of a moment after the call. CodeNotLeader: this node
 	// has no replica of it.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -33,17 +34,25 @@ const (
 // If the client takes nothing, the slot stays full, read stops, and TCP stops the replica: nothing
 // piles up.
 type relayFeed struct {
-	conn net.Conn
-	r    *bufio.Reader
-	bufs *buffers
-	wake chan struct{}
+	stream *Stream // see startFeed
+	conn   net.Conn
+	r      *bufio.Reader
+	bufs   *buffers
+	wake   chan struct{}
 
-	chunks  chan *[]byte
+	chunks  chan relayedChunk
 	quit    chan struct{}
 	once    sync.Once
 	done    chan struct{} // closed when read has ended; nil before start
 	current *[]byte
-	left    []byte // of current
+	left    []byte      // of current
+	share   quota.Share // of current, until the stream takes it with the event
+}
+
+// relayedChunk is whole frames, and the room of a large one among them.
+type relayedChunk struct {
+	frames *[]byte
+	share  quota.Share
 }
 
 // newRelayFeed takes over conn and reads its first frame. It returns the version after which the
@@ -51,7 +60,7 @@ type relayFeed struct {
 func newRelayFeed(conn net.Conn, bufs *buffers) (f *relayFeed, version uint64, code state.Code) {
 	f = &relayFeed{
 		conn: conn, r: bufio.NewReaderSize(conn, relayReadBuffer), bufs: bufs,
-		chunks: make(chan *[]byte, 1), quit: make(chan struct{}),
+		chunks: make(chan relayedChunk, 1), quit: make(chan struct{}),
 	}
 	conn.SetReadDeadline(time.Now().Add(relaySilence))
 	code, version, err := readRelayHello(f.r)
@@ -84,15 +93,18 @@ func (f *relayFeed) read() {
 	defer f.signal() // after close(f.chunks): the stream that wakes sees the end
 	defer close(f.chunks)
 	for {
-		chunk := f.bufs.get()
-		err := f.fill(chunk)
-		if len(*chunk) > 0 {
-			select {
-			case f.chunks <- chunk:
-				f.signal()
-			case <-f.quit:
-				return
-			}
+		chunk := relayedChunk{frames: f.bufs.get()}
+		err := f.fill(chunk.frames, &chunk.share)
+		if len(*chunk.frames) == 0 {
+			chunk.share.Release()
+			return // fill has failed
+		}
+		select {
+		case f.chunks <- chunk:
+			f.signal()
+		case <-f.quit:
+			chunk.share.Release()
+			return
 		}
 		if err != nil {
 			return
@@ -101,8 +113,8 @@ func (f *relayFeed) read() {
 }
 
 // fill appends frames to chunk: one event, and as many more as have arrived in full. All of them
-// can be parsed.
-func (f *relayFeed) fill(chunk *[]byte) error {
+// can be parsed. A large event ends the chunk, and share gets its room.
+func (f *relayFeed) fill(chunk *[]byte, share *quota.Share) error {
 	for len(*chunk) < relayChunk {
 		if len(*chunk) > 0 && f.r.Buffered() < relayFrameHead {
 			return nil
@@ -123,6 +135,10 @@ func (f *relayFeed) fill(chunk *[]byte) error {
 		if frame.kind != relayEvent {
 			f.r.Discard(size)
 			continue
+		}
+		needsRoom := size > freeEvent && f.stream != nil // drafts have a quota of their own
+		if needsRoom && !f.stream.awaitRoom(share, size, f.quit) {
+			return errRelay
 		}
 		f.patience(size)
 		at := len(*chunk)
@@ -159,7 +175,7 @@ func (f *relayFeed) look() bool {
 			f.signal()
 			return false
 		}
-		f.current, f.left = chunk, *chunk
+		f.current, f.left, f.share = chunk.frames, *chunk.frames, chunk.share
 	default:
 	}
 	return true
@@ -173,6 +189,10 @@ func (f *relayFeed) next(dst []byte) (out []byte, e state.Event, ok bool) {
 	event := f.left[relayFrameHead : relayFrameHead+frame.length]
 	f.left = f.left[relayFrameHead+frame.length:]
 	e, _ = state.ParseEvent(event, frame.version)
+	if f.share.Size() > 0 {
+		f.stream.share.Release()
+		f.stream.share = f.share.Move()
+	}
 	e.Last = frame.flags&relayLast != 0
 	return append(dst, event...), e, true
 }
@@ -198,7 +218,12 @@ func (f *relayFeed) close() {
 		close(f.quit)
 		f.conn.Close()
 	})
-	if f.done != nil {
-		<-f.done
+	if f.done == nil {
+		return
+	}
+	<-f.done
+	f.share.Release()
+	for chunk := range f.chunks {
+		chunk.share.Release()
 	}
 }

@@ -91,8 +91,9 @@ func (s *Stream) serve(t transport) (c cause, said bool) {
 		}
 	}()
 	s.attached = time.Now()
-	s.feed.start(s.wake) // before the first look, so that nothing is missed in between
+	s.startFeed() // before the first look, so that nothing is missed in between
 	defer func() { s.feed.close() }()
+	defer s.share.Release()
 	s.readDrafts()
 	defer s.closeDrafts()
 	ping := time.NewTicker(s.opt.PingInterval)
@@ -108,6 +109,7 @@ func (s *Stream) serve(t transport) (c cause, said bool) {
 			return c, said
 		}
 		s.set.bufs.put(b) // a sleeping stream holds no buffer
+		s.share.Release()
 		select {
 		case <-s.wake:
 			b = s.set.bufs.get()
@@ -151,7 +153,8 @@ func (s *Stream) catchUp(t transport, buf []byte, ping <-chan time.Time) (_ []by
 		default:
 		}
 		kind, more := state.EventOther, true
-		for more && len(buf) < batchBytes && kind != state.EventTombstoned {
+		// A large event ends the batch, even if a guard has removed its message.
+		for more && len(buf) < batchBytes && kind != state.EventTombstoned && s.share.Size() == 0 {
 			if buf, kind, more = t.next(s, buf); more {
 				s.set.metrics.events[kind].Inc()
 			}
@@ -161,6 +164,10 @@ func (s *Stream) catchUp(t transport, buf []byte, ping <-chan time.Time) (_ []by
 				return buf, written, c
 			}
 			buf = buf[:0]
+		}
+		if s.share.Size() > 0 {
+			buf = nil // it is as large as the event
+			s.share.Release()
 		}
 		if kind == state.EventTombstoned {
 			return buf, 0, causeTombstoned
@@ -183,17 +190,22 @@ func (s *Stream) ping(t transport, dst []byte) []byte {
 // client keeps no evicted pages in memory, and checks again and again whether to give the client
 // up.
 func (s *Stream) write(buf []byte) (written int, c cause) {
+	if s.share.Size() > 0 {
+		s.share.Set(cap(buf)) // the other copies are garbage
+	}
+	var began time.Time
 	blocked, head := false, uint64(0)
 	written, c = s.out.write(buf, func() cause {
 		s.feed.rest()
 		now := s.feed.head()
 		if !blocked {
 			blocked, head = true, now
+			began = time.Now()
 		}
 		if c := s.ended(); c != causeNone {
 			return c
 		}
-		if now > head+s.opt.MaxLag {
+		if now > head+s.opt.MaxLag || s.holdsUpOthers(began) {
 			return causeSlow
 		}
 		return causeNone
@@ -264,7 +276,7 @@ func (s *Stream) reattach() cause {
 	s.feed, s.attached = f, time.Now()
 	s.judged = false // another context may have the id by now, and its versions begin again
 	s.resume.begin(s.place)
-	s.feed.start(s.wake)
+	s.startFeed()
 	return causeNone
 }
 

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -28,6 +30,7 @@ type Set struct {
 	board     func(id []byte, leader bool) *draft.Board
 	follow    func(*draft.Board)
 	bufs      buffers
+	room      *quota.Room   // of large events
 	stop      chan struct{} // closed by Shutdown
 	bound     atomic.Bool   // a stream has over
 
@@ -41,7 +44,7 @@ type Set struct {
 func New(c Config) *Set {
 	set := &Set{
 		opt: c.Options, max: c.Max, metrics: c.Metrics, log: c.Log, here: c.Here, elsewhere: c.Elsewhere,
-		board: c.Drafts, follow: c.Follow,
+		board: c.Drafts, follow: c.Follow, room: quota.NewRoom(cmp.Or(c.RoomBytes, quota.Plan{}.Requests())),
 		stop: make(chan struct{}), all: map[*Stream]struct{}{}, owned: map[string]int{},
 	}
 	set.opt.setDefaults()

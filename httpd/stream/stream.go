@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/httpd/draft"
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 // Params is a client's request for a stream.
@@ -54,6 +55,7 @@ type Client struct {
 	KeepsOn bool   // it may send its next request over the same connection
 	Deflate bool   // it takes compressed WebSocket messages
 	Share   Share
+	Caller  quota.Caller // whose room its large events take
 }
 
 // Share limits the streams of one owner. The zero Share is unlimited.
@@ -95,6 +97,7 @@ type Stream struct {
 	over    func() bool // see Bind; guarded by set.mu
 
 	// The next fields belong to the stream's goroutine.
+	share   quota.Share // of the large event that is being sent
 	scratch scratch
 	out     outlet
 	drafts  *draft.Reader // nil: the client wants none
