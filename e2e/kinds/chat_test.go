@@ -155,7 +155,8 @@ func (c *chat) take(x kinds.Exchange) {
 	c.due = x.Messages()[len(x.Before)+1:]
 	c.mu.Unlock()
 
-	c.app(c.t, turn{Chat: c.id, Model: c.model, Kind: c.kind, Question: x.Question, Steps: x.Steps})
+	u := turn{Chat: c.id, Model: c.model, Kind: c.kind, Question: x.Question, Steps: x.Steps}
+	c.measureCost(func() { c.app(c.t, u) })
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,6 +10,7 @@
 //	table_test.go     the tests, and the columns
 //	chat_test.go      the user, who loads most of a history in bulk and takes turns where a window is full
 //	model_test.go     the provider, which judges each request
+//	cost_test.go      the node's memory and CPU in a turn
 //	ways_test.go      the applications in Go: format windows and the gateway
 //	adapters_test.go  the adapters, whose programs are in drivers/
 //	examples_test.go  README's examples and the tutorials

@@ -17,6 +17,7 @@ var paths = map[kinds.Protocol]string{kinds.Chat: testnode.Chat, kinds.Responses
 type site struct {
 	url, providerURL string
 	budget           int // the server's default
+	pid              int // of the server; 0 if it runs in this process
 	current          atomic.Pointer[chat]
 }
 

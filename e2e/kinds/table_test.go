@@ -29,6 +29,7 @@ type row struct {
 	fullest   []int // the tokens of the largest request in each leg
 	emptiest  int   // the tokens of the smallest request since the chat has outgrown the budget
 	bill      promptcache.Bill
+	cost      cost
 	faults    map[kinds.Rule]string // the first violation of each rule
 }
 
@@ -44,11 +45,13 @@ var columns = []struct {
 	{"fullest", func(r *row) string { return r.percents(r.fullest...) }},
 	{"emptiest", func(r *row) string { return r.percents(r.emptiest) }},
 	{"bill", func(r *row) string { return fmt.Sprintf("%.0f%%", 100*r.bill.Billed/float64(r.bill.Input)) }},
+	{"peak", func(r *row) string { return r.cost.String() }},
 	{"faults", (*row).faultNames},
 }
 
 const legend = `fullest, emptiest: a request in percent of the budget, by the provider's count; one figure for each provider in turn.
-bill: the price of the text in consecutive calls, in percent of that without a prompt cache. Only the coding agent's includes cuts.`
+bill: the price of the text in consecutive calls, in percent of that without a prompt cache. Only the coding agent's includes cuts.
+peak: the most memory of the node during a turn, with that of the way's earlier chats, and the most CPU of a turn with all its calls.`
 
 func (r *row) percents(tokens ...int) string {
 	var all []string
@@ -118,6 +121,7 @@ func TestTable(t *testing.T) {
 				return server.Start(settings)
 			}, nil)
 			s := newSite(t, rig, providerURL)
+			s.pid = server.PID(0)
 			app := w.start(t, s)
 			for _, kind := range w.kinds {
 				t.Run(kind.Name, func(t *testing.T) { tb.add(t, newChat(t, s, w, app, kind).play()) })

@@ -117,6 +117,13 @@ func NewCluster(t testing.TB, nodes int) *Server {
 // Binary returns the path of the program, for its other commands.
 func (s *Server) Binary() string { return s.nodes[0].spec.Bin }
 
+// PID returns the process id of a node that runs.
+func (s *Server) PID(node int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.nodes[node].run.PID()
+}
+
 // Dir returns the directory that has the data and the logs of all nodes.
 func (s *Server) Dir() string { return filepath.Dir(s.nodes[0].spec.Dir) }
 

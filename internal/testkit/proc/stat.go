@@ -72,6 +72,11 @@ func Mem(pid int) (Memory, error) {
 	return Memory{RSS: f["VmRSS"] << 10, HWM: f["VmHWM"] << 10}, nil
 }
 
+// ResetHWM lowers Memory.HWM of process pid to what is resident now.
+func ResetHWM(pid int) error {
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
+}
+
 // Disk is the input and output of process pid.
 func Disk(pid int) (IO, error) {
 	f, err := keyed(fmt.Sprintf("/proc/%d/io", pid))
