@@ -21,7 +21,7 @@ FUZZTIME ?= 30s
 .PHONY: test test-mac lint test-full test-race test-e2e test-all test-long test-deps vet-darwin vulncheck searches skips slowest
 .PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-kinds test-model test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
-.PHONY: test-programs test-latest
+.PHONY: test-programs test-latest test-sizes
 .PHONY: test-earlier test-image test-image-deps test-nomad test-nomad-deps archive-outage silence proxies bench bench-peers fuzz
 # The suites have deadlines, and share bin/.
 .NOTPARALLEL:
@@ -189,7 +189,7 @@ test-e2e: e2e integration jepsen-short ## all that needs the binary or another p
 
 test-all: test lint test-mac test-full test-race test-e2e ## test, lint, test-mac, test-full, test-race and test-e2e, as CI runs them
 
-test-long: upgrade-all jepsen planted sim searches test-earlier test-programs test-image test-nomad ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, real programs, the image, Nomad
+test-long: upgrade-all jepsen planted sim searches test-sizes test-earlier test-programs test-image test-nomad ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, real programs, the image, Nomad
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -226,6 +226,9 @@ test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their lint
 test-kinds: $(if $(FASTPACA_BIN),,build) ## the table of default windows in each kind of chat; FASTPACA_BIN=FILE measures another build
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN='$(abspath $(or $(FASTPACA_BIN),$(BIN)))' $(STATIC) \
 	  $(GO) test -vet=off -count=1 -timeout 30m -v ./e2e/kinds -run TestTable $(TESTFLAGS)
+
+test-sizes: build $(REPORTER) ## chats at every limit of size through backups, exports and both archives, on a small node and a large one
+	$(SUITE) ./e2e/sizes -all-sizes
 
 test-earlier: build $(REPORTER) ## the adapters and the gateway with earlier versions of the frameworks and SDKs
 	FASTPACA_TEST_EARLIER=1 $(SUITE) ./e2e/conformance ./e2e/gateway ./e2e/agents ./e2e/gosdk
