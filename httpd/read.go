@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
@@ -111,7 +112,12 @@ func walkLiveTail(r *store.Reader, walk *store.Walk, seq, offset uint64) error {
 
 // readPage begins a response with head and the messages of a walk.
 func (s *Server) readPage(ctx *fasthttp.RequestCtx, w *work, head string, walk store.Walk) (store.Page, []byte, error) {
-	r := w.Reader(s.maxAnswer)
+	pageBytes := s.maxAnswer
+	if text := guardIn(ctx, w, core.PageBytesParameter); text != nil {
+		wanted, _ := fasthttp.ParseUint(text) // only features send it
+		pageBytes = min(pageBytes, max(wanted, 1))
+	}
+	r := w.Reader(pageBytes)
 	page, dst, err := s.beginPage(ctx, w, r, walk)
 	if err == nil {
 		dst, err = r.Append(append(dst, head...), &page)
