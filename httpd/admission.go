@@ -135,6 +135,17 @@ func (r *responseRoom) Reserve(size int) error {
 	return s.takeRoom(w, size, s.roomWait)
 }
 
+// Cover implements store.LoadRoom. What a request only looks at is no reason to reject it for good.
+func (r *responseRoom) Cover(size int) error {
+	if largest := r.server.cfg.Memory.LargestResponse(); largest > 0 {
+		size = min(size, int(largest))
+	}
+	if r.work.roomFor(size) <= r.work.share.Size() {
+		return nil
+	}
+	return r.Reserve(size)
+}
+
 // admitPlanned is admit for a response that r has planned.
 func (s *Server) admitPlanned(w *work, r *store.Reader, size int) error {
 	if err := r.Reserve(size); err != nil {

@@ -23,7 +23,13 @@ type Finder struct {
 // newFinder returns a Finder that has no index yet.
 func (op *Op) newFinder() *Finder {
 	f := &Finder{History: op.History(), until: time.Now().Add(findWait)}
-	f.finder = edit.Finder{View: &op.View, Message: f.Lookup, Forward: f.forward}
+	// Some single reads pass over an error, so only the walk over the log takes room.
+	forward := func(seq uint64) ([]byte, bool) {
+		f.room = op.Room
+		defer func() { f.room = nil }()
+		return f.forward(seq)
+	}
+	f.finder = edit.Finder{View: &op.View, Message: f.Lookup, Forward: forward}
 	f.finder.Late = func() bool { return time.Now().After(f.until) }
 	return f
 }

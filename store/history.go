@@ -37,6 +37,10 @@ type History struct {
 	text []byte
 
 	runMax uint64 // of messages from the archive; 0: historyRun
+
+	room    LoadRoom // may be nil; see load_room.go
+	keeps   bool     // its reader keeps the old messages that it gets
+	largest int      // the size of the largest message of the last load
 }
 
 // History returns the history of a view.
@@ -49,7 +53,8 @@ func (op *Op) History() History {
 
 // pooledHistory returns History().Lookup without allocating, and starts op.history anew.
 func (op *Op) pooledHistory() state.History {
-	op.history = op.History()
+	op.history = op.History().Within(op.Room)
+	op.history.keeps = true
 	if op.lookup == nil {
 		op.lookup = op.history.Lookup
 	}
@@ -59,6 +64,9 @@ func (op *Op) pooledHistory() state.History {
 // Message returns the stored JSON of a message, valid until the next call.
 func (h *History) Message(seq uint64) ([]byte, error) {
 	if seq >= h.view.First {
+		if err := h.coverBody(seq); err != nil {
+			return nil, err
+		}
 		json, err := h.view.ReadMessage(seq)
 		if err != nil {
 			h.err = explainLoad(err, h.follower)
@@ -148,6 +156,9 @@ func (h *History) load(wanted, from, to uint64) error {
 	if h.has(wanted) {
 		return nil
 	}
+	if err := h.coverOld(wanted); err != nil {
+		return err
+	}
 	h.Forget()
 	text, next, err := h.appendOld(append(h.text[:0], '['), from, to, historyBytes)
 	if err != nil {
@@ -155,8 +166,10 @@ func (h *History) load(wanted, from, to uint64) error {
 		return err
 	}
 	h.from, h.text = from, append(text, ']')
+	h.largest = 0
 	for all := jsonscan.Array(h.text, 0); all.Next(); {
 		h.run = append(h.run, all.Value())
+		h.largest = max(h.largest, len(all.Value()))
 	}
 	if uint64(len(h.run)) != next-from {
 		h.Forget()

@@ -20,6 +20,7 @@ import (
 type Room interface {
 	// Reserve makes the response's share so many bytes. It may wait, and fails if there is no room.
 	Reserve(bytes int) error
+	LoadRoom
 }
 
 // FreeLoad is how much an operation may load before it has room.

@@ -35,7 +35,7 @@ func (op *Op) BuildWindow(r *window.Request) error {
 // windowRoom is the Room of an operation, for its window.
 type windowRoom Op
 
-// Reserve implements Room. A small window may need none, since the response may have only its changes.
+// Reserve implements window.Request.Room. A small window may need none, since the response may have only its changes.
 func (op *windowRoom) Reserve(bytes int) error {
 	if bytes <= FreeLoad {
 		return nil

@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -49,11 +50,12 @@ type scanner struct {
 	bytes         int  // of the messages so far
 	work, checked int  // bytes with a discount for digests: now, and when the limits were last checked
 	slot, over    bool // it holds one of Searcher.slots; it has reached a limit
+	lacksSlot     bool // it has ended before a large message
 }
 
 func (s *Searcher) newScanner(spec *Spec) *scanner {
 	x := &scanner{s: s, spec: spec, scan: spec.newScan(), until: time.Now().Add(spec.timeLimit())}
-	x.history = s.store.History(&x.view)
+	x.history = s.store.History(&x.view).Within(x)
 	x.byHeader = map[*state.Context]*digest{}
 	x.buildLeft = spec.timeToBuild()
 	return x
@@ -80,19 +82,50 @@ func (x *scanner) exhausted() bool {
 	}
 	x.checked = x.work
 	x.yielder.Yield()
-	if x.work > smallScan && !x.slot {
-		x.s.waiting.Add(1)
-		defer x.s.waiting.Add(-1)
-		late := time.NewTimer(time.Until(x.until))
-		defer late.Stop()
-		select {
-		case x.s.slots <- struct{}{}:
-			x.slot = true
-		case <-late.C:
-		}
+	if x.work > smallScan {
+		x.awaitSlot()
 	}
 	x.over = !time.Now().Before(x.until)
 	return x.over
+}
+
+// awaitSlot takes one of Searcher.slots, unless the scan's time ends before.
+func (x *scanner) awaitSlot() {
+	if x.slot {
+		return
+	}
+	select {
+	case x.s.slots <- struct{}{}: // a scan that is late still gets further if one is free
+		x.slot = true
+		return
+	default:
+	}
+	x.s.waiting.Add(1)
+	defer x.s.waiting.Add(-1)
+	late := time.NewTimer(time.Until(x.until))
+	defer late.Stop()
+	select {
+	case x.s.slots <- struct{}{}:
+		x.slot = true
+	case <-late.C:
+	}
+}
+
+var errNoSlot = errors.New("the time of the scan has ended before it got a slot")
+
+// Cover implements store.LoadRoom. A slot is the room for one large message at a time.
+func (x *scanner) Cover(int) error {
+	// A pinned message that is left out would count as deleted. A turn has few of them.
+	isFetch := x.spec.Recall != nil && x.spec.Recall.Only != nil
+	if isFetch {
+		return nil
+	}
+	x.awaitSlot()
+	if !x.slot {
+		x.over, x.lacksSlot = true, true
+		return errNoSlot
+	}
+	return nil
 }
 
 // context scans the title and the live view of a context, newest message first.
@@ -128,7 +161,11 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 			break
 		}
 		if !x.message(edits.Shown(place), current) {
-			r.Unreadable = true
+			if x.lacksSlot {
+				r.Rest = place
+			} else {
+				r.Unreadable = true
+			}
 			break
 		}
 	}
