@@ -157,6 +157,17 @@ func TestImportedUsersStayErased(t *testing.T) {
 	require.Contains(t, said, "looks like a missing value")
 }
 
+func TestRepeatedImportGivesNoAccessBack(t *testing.T) {
+	s := openTestStore(t, shard.Options{})
+	const table = "conversation_id,user_id,role,content\nc,u7,user,Hi.\n"
+	code, said := s.importText(table)
+	require.Zero(t, code, said)
+	s.do("PATCH", contextPath("c")+"/metadata", `{"metadata":{"user":null}}`)
+	code, said = s.importText(table)
+	require.Zero(t, code, said)
+	require.NotContains(t, s.do("GET", contextPath("c"), ""), `"user":`)
+}
+
 func TestExportReplacesOnlyThatOfItsStore(t *testing.T) {
 	s, other := openTestStore(t, shard.Options{}), openTestStore(t, shard.Options{})
 	s.chat("c", `{}`, 1)

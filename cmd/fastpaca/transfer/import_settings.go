@@ -111,12 +111,9 @@ func (s *settings) apply(e *contextEntry) error {
 }
 
 // mayBeRevoked reports whether the store may lack a field of the file because somebody has revoked access.
-// have is the stored metadata.
-func (t *target) mayBeRevoked(name string, have map[string]string) bool {
+func (t *target) mayBeRevoked(name string) bool {
 	_, isFlag := t.m.settings.metadata[name]
-	// An import before 0.14 has stored only the column's own name.
-	_, hasColumn := have[t.userColumn]
-	return t.there.MetadataVersion > 0 && !isFlag && !(name == userField && hasColumn)
+	return t.there.MetadataVersion > 0 && !isFlag
 }
 
 // update gives a context that exists the settings of the flags, and the owners that it lacks.
@@ -133,7 +130,7 @@ func (t *target) update(ctx context.Context) error {
 		if exists && isColumnsCopy {
 			continue
 		}
-		if !exists && t.mayBeRevoked(name, have) {
+		if !exists && t.mayBeRevoked(name) {
 			t.keptNewer = true
 		} else if !exists {
 			missing[name] = want[name]
