@@ -106,7 +106,7 @@ func TestOneBadTurnNeverCostsTheConversation(t *testing.T) {
 				}
 				c.accident = nil
 				// A fault that outlasts the repeat looks like a rejection, and may cost the page for a while.
-				if accident.name == "errors" {
+				if strings.HasPrefix(accident.name, "error") && len(c.calls) > 2 {
 					c.mayLackPage = true
 					c.goOnUnharmed()
 					c.mayLackPage = false

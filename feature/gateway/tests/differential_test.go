@@ -175,7 +175,11 @@ func (c *agent) send(history []testnode.Message, reply testnode.Message) testnod
 	if len(relayed) > 1 {
 		c.rejectedTurns++
 	}
-	require.LessOrEqual(c.t, len(relayed), 1+maxRejections, "the calls of one turn")
+	mostCalls := 1 + maxRejections
+	if c.model.Wording.IsUnknown() {
+		mostCalls++ // the turn tries its whole window first
+	}
+	require.LessOrEqual(c.t, len(relayed), mostCalls, "the calls of one turn")
 
 	// A client that regenerates the reply to a purged question has nothing left to send.
 	newest := testnode.MarksOf(history[len(history)-1:])[0]

@@ -92,6 +92,10 @@ func TestGatewayRetries(t *testing.T) {
 		}
 		for status, calls := range map[int]int{400: 4, 429: 1, 500: 1} {
 			g.sample(fmt.Sprint("uncured", status), func(g *rig, path, id string) {
+				calls := calls
+				if status == 400 && path == responses {
+					calls++ // its replies also have extras to leave out
+				}
 				fill(g, path, id)
 				rejected := g.reject(status, "too hot", containing("temperature"))
 				res := g.Do("POST", path, conversation(path, doc{"temperature": 9}, "a"), "X-Fastpaca-Context", id)
