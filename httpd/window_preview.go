@@ -46,7 +46,10 @@ func (s *Server) servePreview(ctx *fasthttp.RequestCtx, w *work) error {
 		return err
 	}
 	q.applyContext(w)
-	q.isPreview, q.storedRungs = true, w.Rungs()
+	q.isPreview = true
+	if q.record {
+		q.storedRungs = w.Rungs()
+	}
 	head := appendInt(nil, `{"last_seq":`, w.View.Last)
 	head = appendInt(head, `,"version":`, w.View.Version)
 	head = append(head, `,"unsaved_id":"`+list.ID()+`"`...)
