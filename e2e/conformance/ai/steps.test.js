@@ -64,13 +64,12 @@ test('a step is one request and one entry, and an agent keeps its prompt and tas
 
 test('an agent of an application in CommonJS keeps its own hook', async () => {
   const { ToolLoopAgent: Required } = createRequire(import.meta.url)('ai');
-  const offered = [];
-  const watching = model(({ prompt, tools: given }) => reads(0)(prompt, offered.push(given.map(({ name }) => name))));
+  const watching = model(() => words('Done.'));
   const agent = new Required({ model: watching, tools: { ...tools, refund: tools.read }, prepareStep: () => ({ activeTools: ['read'] }) });
   const page = new Page('required', async request => answerChat(await request.json(), ({ args }) => agent.stream(args), { client }));
   await page.sendMessage({ text: 'Hello.' });
   assert.ifError(page.error);
-  assert.deepEqual(offered, [['read']]);
+  assert.deepEqual(watching.doStreamCalls[0].tools.map(({ name }) => name), ['read']);
 });
 
 test('what the application adds, redacts or removes', async () => {
