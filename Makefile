@@ -169,8 +169,8 @@ test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards, 
 
 test-race: race-most race-few race-all-shards race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
 
-# The detector slows idle shards most, so each package with nodes in its own process has 16.
-RACE_FEW := $(FEW_SHARDS) ./httpd ./archive/tests ./cluster/backup ./store/tests ./store/turn/tests ./feature/fork
+# The detector slows idle shards most, so each package with nodes in its own process has 16. The longest comes first.
+RACE_FEW := ./feature/gateway/tests $(FEW_SHARDS) ./httpd ./archive/tests ./cluster/backup ./store/tests ./store/turn/tests ./feature/fork
 race-most: build $(REPORTER)
 	@$(call race-test,$@) -p 3 $(ORACLE) ./bench ./client/... ./e2e/transport $(call except,$(NO_RACE) $(RACE_FEW))
 

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
@@ -72,6 +73,7 @@ type chatter struct {
 
 // TestOneBadTurnNeverCostsTheConversation compares what the model reads with the client's own notes.
 func TestOneBadTurnNeverCostsTheConversation(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for seed := range sized(*accidentSeeds, 55) {
 			c, accident := newChatter(g, seed), accidents[seed%uint64(len(accidents))]

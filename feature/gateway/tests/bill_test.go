@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
+	"github.com/fastpaca/context-store/internal/testkit/suite"
 )
 
 // prompted returns the fields of a request with a system prompt before its messages.
@@ -65,6 +66,7 @@ func TestPromptWithAClockGetsNoBreakpoints(t *testing.T) {
 }
 
 func TestPromptThatChangesWithEachQuestionGetsNoHour(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		for n := range 8 {
 			time.Sleep(5*time.Minute + time.Second)
@@ -115,6 +117,7 @@ func TestOutageCostsOneGuessAndNoCache(t *testing.T) {
 }
 
 func TestSlowUserGetsTheHourUnlessTheRequestHasBreakpoints(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		g.billCalls()
 		clients := []*markingClient{{id: "messages", path: messages}, {id: "chat", path: chat}, {id: "own", path: messages, fields: markedTool(ephemeral)}}
