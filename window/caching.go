@@ -140,9 +140,10 @@ func (w *Window) mayFollowOwnMarks(r *Request) bool {
 	v := w.view
 	// The parameter cache leaves a place for that breakpoint, and a program with tools has a system prompt too.
 	hasRoomForTools := !r.Render.CacheByDefault && w.selected.s.Fixed > 0
-	// A program whose prompt is not stored sends that itself. One that names its model, or the parameter cache, knows of our breakpoints.
-	hasOwnPrompt := r.Render.CacheByDefault && !w.selected.s.HasPrompt && !r.Counts.ByModel
-	return hasRoomForTools || hasOwnPrompt || v.Tail.NewestTool() >= max(v.LiveFrom, 1)
+	// Only a program that names its model, or the parameter cache, knows of our breakpoints. Any other may have
+	// marked its own prompt, or tools that the model has not called yet.
+	isUnaware := r.Render.CacheByDefault && !r.Counts.ByModel
+	return hasRoomForTools || isUnaware || v.Tail.NewestTool() >= max(v.LiveFrom, 1)
 }
 
 // Entry returns the entry that the model's call should write. It is known if the request has Render.Cache or Record.

@@ -204,14 +204,17 @@ func TestNoHourWhereItIsNotReadOrMayBeRejected(t *testing.T) {
 			a.ask(300)
 		}
 		var w Window
-		r := Request{Caching: Caching{Kind: claudesCache}, Render: message.Options{Format: "anthropic", Cache: true, CacheByDefault: c.byDefault}}
+		r := Request{Caching: Caching{Kind: claudesCache}, Counts: Counts{ByModel: true}}
+		r.Render = message.Options{Format: "anthropic", Cache: true, CacheByDefault: c.byDefault}
 		require.NoError(t, w.Build(a.view(), a.history(new(int)), &r))
 		require.Equal(t, c.want, w.Entry(), name)
 	}
 }
 
-func TestNoHourAfterAPromptThatIsNotStored(t *testing.T) {
+// Such a program may have a breakpoint of five minutes in its tools, also if its prompt is stored.
+func TestNoHourForAProgramThatNamesNoModel(t *testing.T) {
 	a := pausingAgent(t, 1, 100_000, `{}`)
+	a.append(10, `{"role":"system","content":"Be brief."}`)
 	a.ask(300)
 	for range 10 {
 		a.answer(300)

@@ -60,7 +60,6 @@ func (s *Selection) next(w *walk) (r piece, ok bool) {
 // count sums up what is served.
 func (s *Selection) count() {
 	s.Used, s.Messages, s.Fixed, s.Covered = 0, 0, 0, 0
-	s.HasPrompt = s.lead > 0
 	var w walk
 	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
 		s.Used += s.sum(r.lo, r.hi)
