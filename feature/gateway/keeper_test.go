@@ -80,8 +80,8 @@ func TestRequestsOfAReply(t *testing.T) {
 		writes, renewals int
 	}{
 		"no follower":  {&draftLeader{fields: unfollowed}, 21, 0},
-		"followed":     {&draftLeader{fields: `,"followed":true,"renewed":true`}, 201, 0},
-		"older leader": {&draftLeader{}, 201, 9},
+		"followed":     {&draftLeader{fields: `,"followed":true,"renewed":true`}, 168, 0},
+		"older leader": {&draftLeader{}, 168, 9},
 		"no room":      {&draftLeader{rejects: "too_many_drafts"}, 20, 9},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -100,6 +100,24 @@ func TestRequestsOfAReply(t *testing.T) {
 			require.Equal(t, l.rejects == "", l.text == string(text), name)
 		})
 	}
+}
+
+func TestFollowedTextGoesWithATokenOrSoonAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &draftLeader{fields: `,"followed":true,"renewed":true`}
+		k := l.start(t)
+		k.show([]byte("A"))
+		l.after(draftFollowed/2, func() { k.show([]byte("AB")) })
+		l.after(draftFollowed, func() {
+			require.Equal(t, "A", l.text, "no timer ends the pause")
+			k.show([]byte("ABC"))
+		})
+		l.after(0, func() {
+			require.Equal(t, "ABC", l.text)
+			k.show([]byte("ABCD"))
+		})
+		l.after(2*draftFollowed, func() { require.Equal(t, "ABCD", l.text, "the model has fallen silent") })
+	})
 }
 
 func TestDraftsShareTheirBeats(t *testing.T) {
