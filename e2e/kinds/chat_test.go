@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
+	"github.com/fastpaca/context-store/internal/models"
 	"github.com/fastpaca/context-store/internal/testkit/kinds"
 	"github.com/fastpaca/context-store/internal/testkit/promptcache"
 )
@@ -27,6 +28,12 @@ const (
 	// stridePercent is the distance between the turns in a window that has overflowed.
 	stridePercent = 20
 )
+
+// pacingTurns show the server how slow a user is. They must outweigh the bulk loads, which look like quick calls.
+const pacingTurns = 12
+
+// mostBilled is the highest price of a request, as a share of that without a cache.
+const mostBilled = 1.02
 
 // mostPerWrite is the server's limit on the messages of an append.
 const mostPerWrite = 1000
@@ -50,8 +57,7 @@ type chat struct {
 	size    int             // of the last request and all messages since, in tokens of model
 	written int             // the tokens of history
 	cache   *promptcache.Cache
-	now     time.Time // of cache. The server has the real clock, so it sees no pause.
-	warm    bool      // cache has the previous request
+	warm    bool // cache has the previous request
 }
 
 func newChat(t *testing.T, s *site, w way, app application, kind kinds.Kind) *chat {
@@ -77,6 +83,12 @@ func (c *chat) play() *row {
 		}
 		c.playLeg(leg, i == len(c.kind.Legs)-1)
 	}
+	if c.site.pause != nil && c.kind.Pause > models.ClaudeLifetime {
+		for range pacingTurns {
+			c.take(c.exchange())
+		}
+		c.row.bill = promptcache.Bill{}
+	}
 	if len(c.kind.Legs) > 0 {
 		c.take(c.exchange()) // for the bill, it follows the previous turn without a bulk load
 	}
@@ -86,6 +98,9 @@ func (c *chat) play() *row {
 		if tokens < c.tokens(kinds.FullPercent) {
 			c.fault(kinds.IsFull, fmt.Sprintf("the fullest request to a provider has %d tokens", tokens))
 		}
+	}
+	if bill := c.row.bill; bill.Billed > mostBilled*float64(bill.Input) {
+		c.fault(kinds.CachePays, fmt.Sprintf("%d tokens were billed as %.0f", bill.Input, bill.Billed))
 	}
 	c.row.messages = len(c.history)
 	return c.row
@@ -147,9 +162,11 @@ func (c *chat) loadUntil(size int) kinds.Exchange {
 
 // take has the application run an exchange.
 func (c *chat) take(x kinds.Exchange) {
+	if c.site.pause != nil {
+		c.site.pause(c.kind.Pause)
+	}
 	c.load(x.Before)
 	c.mu.Lock()
-	c.now = c.now.Add(c.kind.Pause)
 	c.note(x.Before...)
 	c.note(x.Question)
 	c.due = x.Messages()[len(x.Before)+1:]
@@ -196,7 +213,7 @@ func (c *chat) note(messages ...kinds.Message) {
 }
 
 func (c *chat) startBill() {
-	c.cache = &promptcache.Cache{Count: c.model.TextTokens, Now: func() time.Time { return c.now }}
+	c.cache = &promptcache.Cache{Count: c.model.TextTokens, Now: time.Now} // the server has the same clock
 }
 
 func (c *chat) exchange() kinds.Exchange {

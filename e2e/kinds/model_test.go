@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/internal/testkit/kinds"
@@ -19,6 +20,8 @@ type site struct {
 	budget           int // the server's default
 	pid              int // of the server; 0 if it runs in this process
 	current          atomic.Pointer[chat]
+	// pause lets time pass for the server. It is nil if that has the real clock.
+	pause func(time.Duration)
 }
 
 func newSite(t *testing.T, rig *testnode.Rig, providerURL string) *site {

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"text/tabwriter"
+	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
@@ -50,7 +53,7 @@ var columns = []struct {
 }
 
 const legend = `fullest, emptiest: a request in percent of the budget, by the provider's count; one figure for each provider in turn.
-bill: the price of the text in consecutive calls, in percent of that without a prompt cache. Only the coding agent's includes cuts.
+bill: the price of the text in consecutive calls, in percent of that without a prompt cache. Only the coding agent's includes cuts, and only TestSample has pauses.
 peak: the most memory of the node during a turn, with that of the way's earlier chats, and the most CPU of a turn with all its calls.`
 
 func (r *row) percents(tokens ...int) string {
@@ -130,21 +133,31 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestSample runs a few rows of the table, with only Go.
+// TestSample runs a few rows of the table, with only Go. It has fake time, so its chats also have their pauses.
 func TestSample(t *testing.T) {
 	tb := newTable(t)
 	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
 		node := testnode.New(t, network, 1, nil)
 		s := newSite(t, &node.Rig, node.ProviderURL)
-		for _, cell := range []struct {
+		s.pause = func(pause time.Duration) {
+			require.NoError(t, node.Stop()) // even fake time costs a running node CPU
+			time.Sleep(pause)
+			node.Start(nil)
+		}
+		type cell struct {
 			way  way
 			kind kinds.Kind
-		}{
+		}
+		cells := []cell{
 			{formatWay(kinds.Chat), kinds.Group},
 			{formatWay(kinds.Responses), kinds.Fallback},
 			{gatewayWay(kinds.Messages), kinds.Support},
-		} {
-			tb.add(t, newChat(t, s, cell.way, cell.way.start(t, s), cell.kind).play())
+		}
+		if !testing.Short() {
+			cells = append(cells, cell{formatWay(kinds.Messages), kinds.Year}, cell{gatewayWay(kinds.Messages), kinds.Year})
+		}
+		for _, c := range cells {
+			tb.add(t, newChat(t, s, c.way, c.way.start(t, s), c.kind).play())
 		}
 	})
 }

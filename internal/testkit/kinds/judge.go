@@ -31,6 +31,7 @@ const (
 	IsSettled Rule = "looks open"
 	HasNewest Rule = "newest lost"
 	HidesNote Rule = "note read"
+	CachePays Rule = "cache costs"
 )
 
 // Fault is a violation of a rule.
