@@ -153,3 +153,21 @@ func TestEachWayInIsBilled(t *testing.T) {
 		}
 	}
 }
+
+func TestTheGatewaySeesThePauses(t *testing.T) {
+	r, err := newRealBench(t).startBillRun(claudeProvider)
+	require.NoError(t, err)
+	defer r.close()
+	chat := &timedChat{}
+	for n := range 8 {
+		at := time.Unix(1_700_000_000, 0).Add(time.Duration(n) * 10 * time.Minute)
+		question := timedBlock{block{kind: userBlock, text: fmt.Sprint("Question ", n)}, at, true}
+		reply := timedBlock{block{kind: replyBlock, text: fmt.Sprint("Reply ", n)}, at, false}
+		chat.blocks = append(chat.blocks, question, reply)
+		chat.calls = append(chat.calls, timedCall{modelCall: modelCall{at: 2*n + 1}, end: 2*n + 2, time: at})
+	}
+	requests, err := r.throughGateway(chat, messagesAPI)
+	require.NoError(t, err)
+	require.Len(t, requests[7].blocks, 15)
+	require.Contains(t, jsonText(requests[7].blocks[14].mark), `"1h"`)
+}

@@ -138,14 +138,20 @@ func (r *billRun) throughFormat(chat *timedChat, query string) (requests []bille
 	return requests, nil
 }
 
-// throughGateway sends the system prompt and the new messages of each call. The provider's cache sees
-// the recorded pauses, but the node does not: it stores the present time.
+// throughGateway sends the system prompt and the new messages of each call.
 func (r *billRun) throughGateway(chat *timedChat, protocol *modelAPI) (requests []billedRequest, _ error) {
-	headers := []string{"X-Fastpaca-Context", contextID("bill", r.nextID()), "X-Fastpaca-History", "append"}
+	id := contextID("bill", r.nextID())
 	reader := newRequestReader(r)
 	prompt := protocol.messages(withoutTimes(chat.blocks[:chat.lead]))
 	sent := chat.lead
-	for _, call := range chat.calls {
+	for n, call := range chat.calls {
+		if pause := call.time.Sub(chat.calls[max(n-1, 0)].time); pause >= shownPause {
+			var err error
+			if id, err = r.afterPause(id, pause); err != nil {
+				return nil, err
+			}
+		}
+		headers := []string{"X-Fastpaca-Context", id, "X-Fastpaca-History", "append"}
 		body := protocol.request(prompt, protocol.messages(withoutTimes(chat.blocks[sent:call.at])))
 		body["model"] = r.provider.model
 		sent = call.end
