@@ -20,7 +20,7 @@ import (
 
 // distantScenario runs only where -only names it, because it needs three proxies and network namespaces.
 var distantScenario = scenario{
-	"distant", "time until a provider 50 ms away has a full window, with and without the gateway; only with -only distant", 600, 290, distantProvider,
+	"distant", "time until a provider 50 ms away has a full window, with and without the gateway; only with -only distant", 800, 390, distantProvider,
 }
 
 const (
@@ -35,10 +35,16 @@ const (
 type tcpSetting struct {
 	algorithm      string
 	restartsIfIdle bool // tcp_slow_start_after_idle
+	lacksBBR       bool // so a node cannot choose it
 }
 
 // tcpSettings begin with Linux's defaults.
-var tcpSettings = []tcpSetting{{"cubic", true}, {"cubic", false}, {"bbr", true}}
+var tcpSettings = []tcpSetting{
+	{algorithm: "cubic", restartsIfIdle: true},
+	{algorithm: "cubic"},
+	{algorithm: "bbr", restartsIfIdle: true},
+	{algorithm: "cubic", restartsIfIdle: true, lacksBBR: true},
+}
 
 // distantLoad is how often each caller has a turn.
 type distantLoad struct {
@@ -164,6 +170,14 @@ func (d *distantBench) setTCP(s tcpSetting) (name string, _ error) {
 		err = d.link.Near.Sysctl("tcp_congestion_control", name)
 	}
 	if err != nil {
+		return "", err
+	}
+	locked := ""
+	if s.lacksBBR {
+		locked = name
+		name += ", no BBR"
+	}
+	if err := d.link.LockTCP(locked); err != nil {
 		return "", err
 	}
 	if s.restartsIfIdle {

@@ -67,12 +67,29 @@ func (h *Host) connect(peer *Host) error {
 			fmt.Sprintf("addr add %s peer %s dev %s", h.Addr, peer.Addr, linkDevice),
 			fmt.Sprintf("link set %s up mtu %d txqueuelen %d", linkDevice, linkMTU, linkPackets),
 		} {
-			if out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
-				return fmt.Errorf("ip %s: %w: %s", command, err, out)
+			if err := runIP(command); err != nil {
+				return err
 			}
 		}
 		return nil
 	})
+}
+
+func runIP(command string) error {
+	if out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %s: %w: %s", command, err, out)
+	}
+	return nil
+}
+
+// LockTCP gives new connections from Near a congestion control that no socket can change, as on a
+// kernel that has no other. "" lifts that.
+func (l *Link) LockTCP(algorithm string) error {
+	command := fmt.Sprintf("route replace %s dev %s", l.Far.Addr, linkDevice)
+	if algorithm != "" {
+		command += " congctl lock " + algorithm
+	}
+	return l.Near.Do(func() error { return runIP(command) })
 }
 
 // Sysctl changes a setting in net.ipv4 of this host alone.
