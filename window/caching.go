@@ -131,19 +131,16 @@ func (d *derived) isCutOften(budget uint64) bool {
 	return d.cut && step < hourReadsLeast*exchange
 }
 
-// mayFollowOwnMarks reports whether the caller is likely to have tools or a system prompt with a breakpoint of five
+// mayFollowOwnMarks reports whether the caller may have tools or a system prompt with a breakpoint of five
 // minutes, after which Claude rejects one of an hour.
 func (w *Window) mayFollowOwnMarks(r *Request) bool {
 	if r.Caching.Own != UnseenMarks || !r.Render.PlacesClaudesMarks() {
 		return false
 	}
-	v := w.view
-	// The parameter cache leaves a place for that breakpoint, and a program with tools has a system prompt too.
-	hasRoomForTools := !r.Render.CacheByDefault && w.selected.s.Fixed > 0
-	// Only a program that names its model, or the parameter cache, knows of our breakpoints. Any other may have
-	// marked its own prompt, or tools that the model has not called yet.
-	isUnaware := r.Render.CacheByDefault && !r.Counts.ByModel
-	return hasRoomForTools || isUnaware || v.Tail.NewestTool() >= max(v.LiveFrom, 1)
+	// Only a program that names its model knows that the entry may last an hour. The parameter cache
+	// leaves it a place for a breakpoint of its own.
+	isAware := r.Counts.ByModel && r.Render.CacheByDefault
+	return !isAware || w.view.Tail.NewestTool() >= max(w.view.LiveFrom, 1)
 }
 
 // Entry returns the entry that the model's call should write. It is known if the request has Render.Cache or Record.

@@ -211,22 +211,34 @@ func TestNoHourWhereItIsNotReadOrMayBeRejected(t *testing.T) {
 	}
 }
 
-// Such a program may have a breakpoint of five minutes in its tools, also if its prompt is stored.
-func TestNoHourForAProgramThatNamesNoModel(t *testing.T) {
-	a := pausingAgent(t, 1, 100_000, `{}`)
-	a.append(10, `{"role":"system","content":"Be brief."}`)
-	a.ask(300)
-	for range 10 {
-		a.answer(300)
-		a.paused += 10 * time.Minute
+// Such a program may have a breakpoint of five minutes in its tools or its prompt.
+func TestNoHourWithoutAModelOrWithTheParameterCache(t *testing.T) {
+	for _, hasPrompt := range []bool{false, true} {
+		a := pausingAgent(t, 1, 100_000, `{}`)
+		if hasPrompt {
+			a.append(10, `{"role":"system","content":"Be brief."}`)
+		}
 		a.ask(300)
-	}
-	for byModel, want := range map[bool]message.Entry{false: message.PromptEntry, true: message.HourEntry} {
-		var w Window
-		r := Request{Caching: Caching{Kind: claudesCache}, Counts: Counts{ByModel: byModel}}
-		r.Render = message.Options{Format: "anthropic", Cache: true, CacheByDefault: true}
-		require.NoError(t, w.Build(a.view(), a.history(new(int)), &r))
-		require.Equal(t, want, w.Entry(), "with a model: %t", byModel)
+		for range 10 {
+			a.answer(300)
+			a.paused += 10 * time.Minute
+			a.ask(300)
+		}
+		for _, c := range []struct {
+			byModel, byDefault bool
+			want               message.Entry
+		}{
+			{true, true, message.HourEntry},
+			{true, false, message.PromptEntry},
+			{false, true, message.PromptEntry},
+			{false, false, message.PromptEntry},
+		} {
+			var w Window
+			r := Request{Caching: Caching{Kind: claudesCache}, Counts: Counts{ByModel: c.byModel}}
+			r.Render = message.Options{Format: "anthropic", Cache: true, CacheByDefault: c.byDefault}
+			require.NoError(t, w.Build(a.view(), a.history(new(int)), &r))
+			require.Equal(t, c.want, w.Entry(), "%+v, with a stored prompt: %t", c, hasPrompt)
+		}
 	}
 }
 

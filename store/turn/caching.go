@@ -23,6 +23,14 @@ func (t *planner) noteEntry() {
 	}
 }
 
+// writtenEntry returns the entry that the call writes, which decides its price.
+func (t *planner) writtenEntry() message.Entry {
+	if t.OwnMarks == window.HourMarks {
+		return message.HourEntry
+	}
+	return t.out.Entry
+}
+
 // requestsEntry returns window.Request.Entry.
 func (t *planner) requestsEntry() *message.Entry {
 	if !t.out.Marked || !t.out.Reads.IsRequest() {

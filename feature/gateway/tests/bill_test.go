@@ -134,6 +134,17 @@ func TestSlowUserGetsTheHourUnlessTheRequestHasBreakpoints(t *testing.T) {
 	})
 }
 
+func TestRecordTellsOfTheCallersOwnHour(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for ttl, isHour := range map[string]bool{"5m": false, "1h": true} {
+			mark := doc{"type": "ephemeral", "ttl": ttl}
+			g.send(messages, ttl, doc{"model": claude, "messages": []doc{user("Hi")}, "cache_control": mark})
+			stored := g.OK("GET", contextPath(ttl)+"/messages", nil).Text
+			require.Equal(t, isHour, strings.Contains(stored, `"cache":"1h"`), ttl)
+		}
+	})
+}
+
 func TestPauseEndsWhenTheRequestArrives(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
 		run := []doc{user("Fix the parser.")}
