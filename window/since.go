@@ -10,14 +10,20 @@ func (w *Window) AppendChanged(dst []byte, d *message.Delta) []byte {
 		return w.appendRendered(dst)
 	}
 	w.Each(d.Add)
-	kept, index := d.Kept(), 0
+	return w.AppendStoredFrom(dst, d.Kept(), func(json []byte) []byte { return json })
+}
+
+// AppendStoredFrom appends the field "messages" of a window without a format. It leaves out the first
+// kept messages, and passes each other one through edit.
+func (w *Window) AppendStoredFrom(dst []byte, kept int, edit func(json []byte) []byte) []byte {
+	index := 0
 	dst = append(dst, `"messages":[`...)
 	w.Each(func(json []byte) {
 		if index > kept {
 			dst = append(dst, ',')
 		}
 		if index >= kept {
-			dst = append(dst, json...)
+			dst = append(dst, edit(json)...)
 		}
 		index++
 	})

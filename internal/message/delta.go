@@ -98,6 +98,10 @@ func countCheckpoints(messages int) (n int) {
 	return n
 }
 
+// MarkBrief says that the caller gets the messages without their turn records. The id then matches only
+// other such windows. Call it before Add.
+func (d *Delta) MarkBrief() { d.sums[0] = 1 }
+
 // Add adds the next message of the window.
 func (d *Delta) Add(json []byte) { d.addChecksum(xxh3.Hash(json)) }
 
