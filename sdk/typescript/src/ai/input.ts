@@ -123,14 +123,18 @@ export class Inputs {
   /** Notes what the application has done to the expected messages. */
   compare(input: ModelMessage[]): Compared {
     const given = splitResults(input);
-    const places = align(given, this.expected.map(entry => entry.expected));
+    const expected = this.expected.map(entry => entry.expected);
+    const isUnchanged = given.map((message, n) => n < expected.length && isSame(message, expected[n]));
+    const places = align(given, expected, isUnchanged);
     const sources = places.map(place => this.expected[place] as Entry | undefined);
     const kept = new Set(sources);
     for (const entry of this.expected) {
       if (!kept.has(entry)) entry.own = undefined;
     }
     for (const [n, entry] of sources.entries()) {
-      if (!entry || (entry.own && isSame(given[n], entry.expected))) continue;
+      if (!entry) continue;
+      const isExpected = places[n] === n ? isUnchanged[n] : isSame(given[n], entry.expected);
+      if (entry.own && isExpected) continue;
       entry.isRedacted ||= !isSame(contentOf(given[n]), contentOf(entry.expected));
       // The application may change the given message again at a later step.
       entry.own = copyMessage(given[n]);
@@ -222,10 +226,13 @@ function contentOf(message: ModelMessage): unknown[] {
   return [textKeyOf(message), ...others];
 }
 
-/** Returns for each given message its index among the expected ones, or -1 if it is an addition. */
-function align(given: ModelMessage[], expected: ModelMessage[]): number[] {
+/**
+ * Returns for each given message its index among the expected ones, or -1 if it is an addition.
+ * `isUnchanged` says for each whether it equals the expected one with its own index.
+ */
+function align(given: ModelMessage[], expected: ModelMessage[], isUnchanged: boolean[]): number[] {
   // Most applications change nothing. A key takes time for the length of its text, so only changed messages get one.
-  const isInPlace = (message: ModelMessage, n: number) => isSame(message, expected[n]) || keyOf(message) === keyOf(expected[n]);
+  const isInPlace = (message: ModelMessage, n: number) => isUnchanged[n] || keyOf(message) === keyOf(expected[n]);
   if (given.length === expected.length && given.every(isInPlace)) return [...given.keys()];
 
   const byKey = new Map<string, number[]>();
