@@ -7,7 +7,7 @@ import { Command } from '@langchain/langgraph';
 import { createDeepAgent } from 'deepagents';
 import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { baseUrl, client as admin, newThread } from './rig.js';
+import { baseUrl, client as admin, liveView, newThread } from './rig.js';
 
 /** The tool call with which the model replies to a question. */
 const CALLS = {
@@ -35,16 +35,19 @@ class Worker extends BaseChatModel {
   }
 }
 
-/** Returns an agent with a client of its own, and the list of that client's requests. */
-function newProcess(options) {
+/** Returns an agent with a client of its own, and the lists of that client's requests and of their responses. */
+function newProcess(options, saverOptions) {
   const requests = [];
-  const watch = (url, init) => {
+  const bodies = [];
+  const watch = async (url, init) => {
     requests.push(`${init.method} ${url}`);
-    return fetch(url, init);
+    const response = await fetch(url, init);
+    bodies.push(await response.clone().text());
+    return response;
   };
-  const saver = new FastpacaSaver({ client: createClient({ baseUrl, fetch: watch }) });
+  const saver = new FastpacaSaver({ client: createClient({ baseUrl, fetch: watch }), ...saverOptions });
   const model = new Worker({});
-  return { agent: createDeepAgent({ model, ...saver.agentOptions(), ...options }), saver, model, requests };
+  return { agent: createDeepAgent({ model, ...saver.agentOptions(), ...options }), saver, model, requests, bodies };
 }
 
 const question = content => ({ messages: [new HumanMessage({ id: crypto.randomUUID(), content })] });
@@ -60,6 +63,36 @@ test('a turn costs what is new in it', async () => {
     assert.ok(requests.length <= 25, requests.join('\n'));
   }
   assert.match(model.lastPrompt.at(-1), /NOTES/);
+});
+
+test('a late turn downloads as much as an early one', async () => {
+  const { agent, saver, bodies } = newProcess();
+  const thread = newThread();
+  const sizes = [];
+  for (let n = 0; n < 16; n++) {
+    bodies.length = 0;
+    await agent.invoke(question('Hi'), thread);
+    sizes.push(bodies.join('').length);
+  }
+  assert.ok(sizes.at(-1) < 1.2 * sizes[2], sizes.join());
+
+  const earlier = await liveView(saver, thread);
+  const { sent } = earlier.pop().metadata.fastpaca_turn;
+  const read = sent.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, n) => first + n));
+  assert.deepEqual(read, earlier.map(({ seq }) => seq));
+});
+
+test('states of a saver that all users share', async () => {
+  const { agent } = newProcess({}, { owner: ({ configurable }) => ({ user: configurable.user }) });
+  const ann = newThread({ user: 'ann' });
+  await agent.invoke(question('write'), ann);
+  await agent.updateState(ann, question('A note.'));
+  const [newest] = await Array.fromAsync(agent.getStateHistory(ann, { limit: 1 }));
+  for (const { values } of [await agent.getState(ann), newest]) {
+    assert.match(JSON.stringify(values.files), /NOTES/);
+    assert.equal(values.messages.at(-1).text, 'A note.');
+  }
+  assert.deepEqual((await agent.getState({ configurable: { ...ann.configurable, user: 'bob' } })).values, {});
 });
 
 test('a purged message stays purged, and the files stay', async () => {

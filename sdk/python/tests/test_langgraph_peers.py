@@ -1,9 +1,12 @@
 """The saver with LangGraph's own conformance suite, and with LangChain's Deep Agents."""
 
 import asyncio
+import contextlib
+import json
 import uuid
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
+from unittest import mock
 
 from deepagents import create_deep_agent
 from graphs import Model
@@ -15,6 +18,7 @@ from test_langgraph_cache import Case, sent
 from test_langgraph_delta import question, reads_of_messages
 
 from fastpaca import Client
+from fastpaca._transport import Transport
 from fastpaca.langgraph import FastpacaSaver
 
 #: The tool call with which the model replies to a question.
@@ -23,6 +27,21 @@ CALLS = {
     "read": ("read_file", {"file_path": "/a.txt"}),
     "delegate": ("task", {"description": "write", "subagent_type": "general-purpose"}),
 }
+
+
+@contextlib.contextmanager
+def received() -> Iterator[list[str]]:
+    """Notes each response, as JSON."""
+    bodies: list[str] = []
+    call = Transport.call
+
+    async def noted(*args: Any) -> Any:
+        response = await call(*args)
+        bodies.append(json.dumps(response))
+        return response
+
+    with mock.patch.object(Transport, "call", noted):
+        yield bodies
 
 
 class Worker(Model):
@@ -68,6 +87,36 @@ class DeepAgents(Case):
             self.assertEqual(reads_of_messages(requests), [])
             self.assertLessEqual(len(requests), 25)
         self.assertIn("NOTES", self.model.prompts[-1][-1])
+
+    def test_a_late_turn_downloads_as_much_as_an_early_one(self) -> None:
+        agent = self.agent_of(self.client)
+        sizes = []
+        for _ in range(16):
+            with received() as bodies:
+                agent.invoke(question("Hi"), self.config)
+            sizes.append(sum(map(len, bodies)))
+        self.assertLess(sizes[-1], 1.2 * sizes[2], sizes)
+
+        *earlier, reply = self.cold.context(self.id).messages()
+        ranges = reply["metadata"]["fastpaca_turn"]["sent"]
+        read = [seq for first, last in ranges for seq in range(first, last + 1)]
+        self.assertEqual(read, [one["seq"] for one in earlier])
+
+    def test_states_of_a_saver_that_all_users_share(self) -> None:
+        saver = FastpacaSaver(self.client, owner=lambda one: {"user": one["configurable"]["user"]})
+        agent = create_deep_agent(self.model, **saver.agent_options())
+        ann, bob = ({"configurable": {"thread_id": self.thread_id, "user": u}} for u in "ab")
+        agent.invoke(question("write"), ann)
+        agent.update_state(ann, question("A note."))
+        states = [
+            agent.get_state(ann),
+            asyncio.run(agent.aget_state(ann)),
+            next(agent.get_state_history(ann)),
+        ]
+        for state in states:
+            self.assertIn("NOTES", repr(state.values["files"]))
+            self.assertEqual(state.values["messages"][-1].text, "A note.")
+        self.assertEqual(agent.get_state(bob).values, {})
 
     def test_a_purged_message_stays_purged_and_the_files_stay(self) -> None:
         agent = self.agent_of(self.client)

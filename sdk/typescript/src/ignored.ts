@@ -1,10 +1,10 @@
 /** Judges the names that a server has ignored in a request. */
 import { FastpacaError } from './errors.js';
 
-/** A current server ignores these too: for a token with the scope `view`, or in a page of the log. */
-const CONDITIONAL = ['incarnation', 'format', 'limit', 'before_seq'];
+/** A current server ignores these too: for a token with the scope `view`, or in a page of the log. An earlier one may ignore `brief`, which only saves bytes. */
+const CONDITIONAL = ['incarnation', 'format', 'limit', 'before_seq', 'brief'];
 /** "..." stands for further names. Only writes need the incarnation, so a token that may only view misses nothing. */
-const HARMLESS = ['...', 'incarnation'];
+const HARMLESS = ['...', 'incarnation', 'brief'];
 
 /** Returns the names that deserve a warning. Fails if one is among the `parameters` that a method of this client has sent. */
 export function ignoredIn(call: string, { headers }: Response, parameters: readonly string[]): string[] {

@@ -10,10 +10,11 @@ from ._request import Request
 from .errors import FastpacaError
 
 #: A current server ignores these too: for a token with the scope "view", or in a page of the log.
-_CONDITIONAL = ("incarnation", "state", "format", "limit", "before_seq")
+#: An earlier one may ignore "brief", which only saves bytes.
+_CONDITIONAL = ("incarnation", "state", "format", "limit", "before_seq", "brief")
 #: "..." stands for further names. Only writes need the incarnation, so a token that may only view
 #: misses nothing.
-_HARMLESS = ("", "...", "incarnation")
+_HARMLESS = ("", "...", "incarnation", "brief")
 
 
 def ignored_in(request: Request, response: httpx.Response) -> list[str]:
