@@ -41,6 +41,7 @@ func (c adapterCase) name() string {
 type adaptersBench struct {
 	*bench
 	commands apps.FrameworkCommands
+	previous apps.FrameworkCommands // with the clients of -previous
 	cases    []adapterCase
 	budget   int // tokens
 
@@ -63,6 +64,11 @@ func adapters(b *bench) error {
 		rounds: b.pickInt(9, 3), exchangesOfRound: b.pickInt(3, 1),
 	}
 	groups := adapterGroups()
+	if b.opt.previous != "" {
+		if err := a.addPreviousRelease(groups); err != nil {
+			return err
+		}
+	}
 	for _, group := range groups {
 		b.stepOf(0.9/float64(len(groups)), "%s", group.name)
 		if err := a.measureGroup(group); err != nil {
@@ -70,6 +76,29 @@ func adapters(b *bench) error {
 		}
 	}
 	a.showAdapters(groups)
+	return nil
+}
+
+// addPreviousRelease adds a row after each of ours, with the clients and the server of -previous.
+func (a *adaptersBench) addPreviousRelease(groups []*adapterGroup) error {
+	clients, err := a.exportSourcesOf(a.opt.previous, "sdk")
+	if err != nil {
+		return err
+	}
+	a.previous, err = apps.BuildFrameworksWith(a.ctx, clients)
+	if err != nil {
+		return err
+	}
+	for _, group := range groups {
+		var rows []*adapterRow
+		for _, row := range group.rows {
+			rows = append(rows, row)
+			if row.store == storeAdapter || row.store == storeSaveChat {
+				rows = append(rows, &adapterRow{name: row.name + ", previous release", store: row.store, isPrevious: true})
+			}
+		}
+		group.rows = rows
+	}
 	return nil
 }
 
@@ -151,9 +180,15 @@ func (a *adaptersBench) playAll(group *adapterGroup, chat *adapterChat, exchange
 		if err != nil {
 			return nil, err
 		}
-		if i == 0 {
+		switch {
+		case i == 0:
 			err = chat.matchWindows(scene, windows)
-		} else {
+		case row.store == storeAdapter:
+			// The previous release cuts its own windows, which must not set the size of the others'.
+			own := scene
+			own.Exchanges = slices.Clone(scene.Exchanges)
+			err = chat.matchWindows(own, windows)
+		default:
 			err = chat.checkWindows(scene, windows)
 		}
 		if err != nil {

@@ -31,6 +31,7 @@ type adapterGroup struct {
 // adapterRow is one application with its store.
 type adapterRow struct {
 	name, store string
+	isPrevious  bool // it has the clients and the server of -previous
 
 	app      *apps.Process
 	storePID int
@@ -75,7 +76,11 @@ func (a *adaptersBench) startRow(group *adapterGroup, row *adapterRow) (stop fun
 	if err != nil {
 		return nil, err
 	}
-	row.app, err = apps.Start(a.ctx, slices.Concat(group.command(a.commands), []string{group.framework, row.store, address}))
+	commands := a.commands
+	if row.isPrevious {
+		commands = a.previous
+	}
+	row.app, err = apps.Start(a.ctx, slices.Concat(group.command(commands), []string{group.framework, row.store, address}))
 	if err != nil {
 		stopStore()
 		return nil, err
@@ -103,13 +108,19 @@ func (a *adaptersBench) startStoreOf(row *adapterRow) (address string, stop func
 		row.storePID = redis.PID()
 		return redis.Addr.String(), func() { a.stop(redis.server) }, nil
 	default:
-		ours, err := a.startOurs("")
+		bin := a.bin
+		if row.isPrevious {
+			bin = a.opt.previous
+		}
+		err := a.withBinary(bin, func() (err error) {
+			row.ours, err = a.startOurs("")
+			return err
+		})
 		if err != nil {
 			return "", nil, err
 		}
-		row.ours = ours
-		row.storePID = ours.PID()
-		return ours.Addr.String(), func() { a.stop(ours) }, nil
+		row.storePID = row.ours.PID()
+		return row.ours.Addr.String(), func() { a.stop(row.ours) }, nil
 	}
 }
 

@@ -65,6 +65,7 @@ type options struct {
 	perf     string
 	bin      string
 	previous string
+	commit   string
 	dir      string
 	out      string
 	charts   string
@@ -123,7 +124,8 @@ func parseOptions(args []string) (o options, err error) {
 	fs.BoolVar(&o.strict, "strict", false, "exit with status 2 where a target is missed")
 	fs.StringVar(&o.only, "only", "", "comma-separated scenarios; default all (see -list)")
 	fs.StringVar(&o.bin, "bin", "", "measure this fastpaca binary; default: build ./cmd/fastpaca")
-	fs.StringVar(&o.previous, "previous", "", "turns, production, overload, begin, distant: also measure this `binary` of the previous release; default: it is left out")
+	fs.StringVar(&o.previous, "previous", "", "turns, adapters, production, overload, begin, distant: also measure this `binary` of the previous release; default: it is left out")
+	fs.StringVar(&o.commit, "previous-commit", "", "adapters, overload: the `commit` with the clients of -previous; default: the one in its version")
 	fs.StringVar(&o.dir, "dir", "bench/out", "where data directories go while it runs; must be on a real disk")
 	fs.StringVar(&o.out, "out", "bench/out/result.json", "machine-readable result")
 	fs.StringVar(&o.charts, "charts", "bench/out", "write charts into this `directory`")

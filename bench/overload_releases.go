@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -33,7 +34,7 @@ func (b *bench) pairings() ([]pairing, error) {
 	}
 	source, err := b.exportClientOf(server)
 	if err != nil {
-		return nil, fmt.Errorf("-previous needs a binary whose commit is in this repository: %w", err)
+		return nil, err
 	}
 	theirs, err := b.buildCallers(source)
 	if err != nil {
@@ -44,15 +45,24 @@ func (b *bench) pairings() ([]pairing, error) {
 
 // exportClientOf returns a module with today's callers, and the client from a server's commit.
 func (b *bench) exportClientOf(server string) (dir string, _ error) {
-	// The version ends in a commit, as in "fastpaca v0.9.0-dev+ae2b174c", or is a tag.
-	version := output(server, "version")
-	revision := version[strings.LastIndexAny(version, " +")+1:]
-	dir, archive := b.path("previous"), b.path("previous.tar")
-	if err := os.CopyFS(filepath.Join(dir, callersDir), os.DirFS(callersDir)); err != nil {
+	dir, err := b.exportSourcesOf(server, "go.mod", "go.sum", "client", "internal")
+	if err != nil {
 		return "", err
 	}
-	if err := b.runTool("git", "archive", "-o", archive, revision, "go.mod", "go.sum", "client", "internal"); err != nil {
+	return dir, os.CopyFS(filepath.Join(dir, callersDir), os.DirFS(callersDir))
+}
+
+// exportSourcesOf returns a directory with some paths from a server's commit.
+func (b *bench) exportSourcesOf(server string, paths ...string) (dir string, _ error) {
+	// The version ends in a commit, as in "fastpaca v0.9.0-dev+ae2b174c", or is a tag.
+	version := output(server, "version")
+	revision := cmp.Or(b.opt.commit, version[strings.LastIndexAny(version, " +")+1:])
+	dir, archive := b.path("previous"), b.path("previous.tar")
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
+	}
+	if err := b.runTool("git", append([]string{"archive", "-o", archive, revision}, paths...)...); err != nil {
+		return "", fmt.Errorf("-previous needs a binary whose commit is in this repository, or -previous-commit: %w", err)
 	}
 	return dir, b.runTool("tar", "-xf", archive, "-C", dir)
 }

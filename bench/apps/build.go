@@ -19,6 +19,8 @@ type Commands struct {
 type builder struct {
 	ctx       context.Context
 	root, dir string
+	// clients is the directory with the sources of the clients, in sdk.
+	clients string
 }
 
 func newBuilder(ctx context.Context, name string) (builder, error) {
@@ -27,7 +29,7 @@ func newBuilder(ctx context.Context, name string) (builder, error) {
 		return builder{}, fmt.Errorf("find the checkout: %w", err)
 	}
 	root := filepath.Dir(strings.TrimSpace(string(module)))
-	b := builder{ctx: ctx, root: root, dir: filepath.Join(root, "bin", name)}
+	b := builder{ctx: ctx, root: root, dir: filepath.Join(root, "bin", name), clients: root}
 	return b, os.MkdirAll(b.dir, 0o755)
 }
 
@@ -64,11 +66,11 @@ func (b builder) buildTypeScript(source string) ([]string, error) {
 		return nil, err
 	}
 	app, client := "bench/apps/"+source, "sdk/typescript/src"
-	for _, dir := range []string{app, client} {
+	for dir, from := range map[string]string{app: b.root, client: b.clients} {
 		if err := os.RemoveAll(filepath.Join(b.dir, dir)); err != nil {
 			return nil, err
 		}
-		if err := os.CopyFS(filepath.Join(b.dir, dir), os.DirFS(filepath.Join(b.root, dir))); err != nil {
+		if err := os.CopyFS(filepath.Join(b.dir, dir), os.DirFS(filepath.Join(from, dir))); err != nil {
 			return nil, err
 		}
 	}
@@ -83,7 +85,11 @@ func (b builder) buildTypeScript(source string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []string{node, filepath.Join(b.dir, app, "app.js")}, b.run(node, "node_modules/typescript/bin/tsc", "--project", app)
+	compile := []string{"node_modules/typescript/bin/tsc", "--project", app}
+	if b.clients != b.root {
+		compile = append(compile, "--noCheck") // an earlier client may not fit the types of today's frameworks
+	}
+	return []string{node, filepath.Join(b.dir, app, "app.js")}, b.run(node, compile...)
 }
 
 func (b builder) buildPython(python string) ([]string, error) {

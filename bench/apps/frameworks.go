@@ -55,6 +55,23 @@ func BuildFrameworks(ctx context.Context) (c FrameworkCommands, _ error) {
 	if err != nil {
 		return c, err
 	}
+	return b.buildFrameworks()
+}
+
+// BuildFrameworksWith builds the applications with the clients in the directory sdk of another checkout.
+func BuildFrameworksWith(ctx context.Context, clients string) (c FrameworkCommands, _ error) {
+	b, err := newBuilder(ctx, "bench-frameworks-previous")
+	if err != nil {
+		return c, err
+	}
+	b.clients, err = filepath.Abs(clients)
+	if err != nil {
+		return c, err
+	}
+	return b.buildFrameworks()
+}
+
+func (b builder) buildFrameworks() (c FrameworkCommands, err error) {
 	c.TypeScript, err = b.buildTypeScript("frameworks/typescript")
 	if err != nil {
 		return c, err
@@ -63,7 +80,7 @@ func BuildFrameworks(ctx context.Context) (c FrameworkCommands, _ error) {
 	if err != nil {
 		return c, err
 	}
-	path := "PYTHONPATH=" + filepath.Join(b.root, "sdk", "python", "src")
+	path := "PYTHONPATH=" + filepath.Join(b.clients, "sdk", "python", "src")
 	c.Python = []string{"env", path, python, "-B", b.source("frameworks/python/app.py")}
 	return c, nil
 }

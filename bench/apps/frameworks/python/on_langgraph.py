@@ -37,7 +37,7 @@ def scripted_model(script: Script) -> BaseChatModel:
 
 
 def postgres_options(url: str, script: Script) -> dict[str, Any]:
-    # Only this row needs the saver, which may be missing.
+    # The other row does not carry these modules through its garbage collections.
     import psycopg
     from langgraph.checkpoint.postgres import PostgresSaver
 
