@@ -81,7 +81,7 @@ func adapters(b *bench) error {
 
 // addPreviousRelease adds a row after each of ours, with the clients and the server of -previous.
 func (a *adaptersBench) addPreviousRelease(groups []*adapterGroup) error {
-	clients, err := a.exportSourcesOf(a.opt.previous, "sdk")
+	clients, err := a.exportSourcesOf(a.opt.previous, "sdk/python/src", "sdk/typescript/src")
 	if err != nil {
 		return err
 	}
