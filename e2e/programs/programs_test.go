@@ -18,6 +18,7 @@ import (
 const (
 	gpt    = "gpt-6.1-terra"
 	claude = "claude-opus-5-6"
+	local  = "local"
 	// modelLimit is never reached, so each rejection is a fault.
 	modelLimit = 1_000_000
 )
@@ -38,9 +39,10 @@ type program struct {
 }
 
 var programs = []program{
-	{name: "LiteLLM proxy, Chat Completions to Claude", edits: true, dropsReasoning: true, upstream: liteLLM, command: pydanticAI(chatModel)},
-	{name: "LiteLLM proxy, Responses to Claude", edits: true, dropsReasoning: true, upstream: liteLLM, command: pydanticAI()},
-	{name: "LiteLLM proxy, Messages to Claude", edits: true, dropsReasoning: true, upstream: liteLLM, command: pydanticAI(anthropicModel)},
+	{name: "LiteLLM proxy, Chat Completions to Claude", edits: true, dropsReasoning: true, upstream: liteLLM(claude), command: pydanticAI(chatModel)},
+	{name: "LiteLLM proxy, Responses to Claude", edits: true, dropsReasoning: true, upstream: liteLLM(claude), command: pydanticAI()},
+	{name: "LiteLLM proxy, Messages to Claude", edits: true, dropsReasoning: true, upstream: liteLLM(claude), command: pydanticAI(anthropicModel)},
+	{name: "LiteLLM proxy, Messages to vLLM", edits: true, dropsReasoning: true, upstream: liteLLM(local), command: pydanticAI(anthropicModel)},
 	{name: "LitellmModel, gateway", edits: true, splitsCalls: true, command: agentsWithGateway},
 	{name: "LitellmModel, session with Claude", edits: true, splitsCalls: true, command: agentsWithClaude},
 	{name: "LitellmModel, session with Gemini", edits: true, splitsCalls: true, command: agentsWithGemini},
@@ -88,7 +90,7 @@ func newRun(t *testing.T, p program) *run {
 		return r.server.Start(settings)
 	}
 	r.rig = testnode.Attach(t, r.server.URLs, start, nil)
-	for _, name := range []string{gpt, claude} {
+	for _, name := range []string{gpt, claude, local} {
 		r.models = append(r.models, r.rig.AddModel(name, modelLimit, answer))
 	}
 	r.env = append(r.env, "FASTPACA_ADDR="+r.rig.URL)

@@ -97,16 +97,23 @@ func agentsWithGemini(r *run) []string {
 // liteLLMAlias is the name of the model in LiteLLM's recipe.
 const liteLLMAlias = "clerk"
 
-// liteLLM puts LiteLLM's proxy between the node and Claude. The chat then keeps the default budget,
+// liteLLM puts LiteLLM's proxy between the node and a model. The chat then keeps the default budget,
 // and must be cut to the limit that LiteLLM reports.
-func liteLLM(r *run, settings map[string]string) {
+func liteLLM(model string) func(*run, map[string]string) {
 	const key = "sk-" + testnode.UpstreamKey
-	config := r.replace(r.recipe("LiteLLM", "yaml"), "200000", fmt.Sprint(budget*3/2))
-	r.env = append(r.env, "ANTHROPIC_API_BASE="+r.providerURL, "ANTHROPIC_API_KEY="+testnode.UpstreamKey, "LITELLM_MASTER_KEY="+key)
-	url := r.serve("litellm", "/health/liveliness", r.installed("frameworks", "litellm"), "--config", r.write("litellm.yaml", config))
-	delete(settings, "FASTPACA_DEFAULT_TOKEN_BUDGET")
-	settings["FASTPACA_OPENAI_BASE_URL"] = url + "/v1"
-	settings["FASTPACA_OPENAI_API_KEY"] = key
-	settings["FASTPACA_ANTHROPIC_BASE_URL"] = url
-	settings["FASTPACA_ANTHROPIC_API_KEY"] = key
+	return func(r *run, settings map[string]string) {
+		config := r.replace(r.recipe("LiteLLM", "yaml"), "200000", fmt.Sprint(budget*3/2))
+		if model == local {
+			config = r.replace(config, "anthropic/"+claude, "hosted_vllm/"+local)
+		}
+		r.env = append(r.env, "LITELLM_MASTER_KEY="+key,
+			"ANTHROPIC_API_BASE="+r.providerURL, "ANTHROPIC_API_KEY="+testnode.UpstreamKey,
+			"HOSTED_VLLM_API_BASE="+r.providerURL+"/v1", "HOSTED_VLLM_API_KEY="+testnode.UpstreamKey)
+		url := r.serve("litellm", "/health/liveliness", r.installed("frameworks", "litellm"), "--config", r.write("litellm.yaml", config))
+		delete(settings, "FASTPACA_DEFAULT_TOKEN_BUDGET")
+		settings["FASTPACA_OPENAI_BASE_URL"] = url + "/v1"
+		settings["FASTPACA_OPENAI_API_KEY"] = key
+		settings["FASTPACA_ANTHROPIC_BASE_URL"] = url
+		settings["FASTPACA_ANTHROPIC_API_KEY"] = key
+	}
 }
