@@ -49,6 +49,83 @@ for (const [kind, state] of Object.entries(STATES)) {
   }
 }
 
+/** Stores a run's input as under older versions of LangGraph, which give it no ids. */
+class SaverWithoutInputIds extends FastpacaSaver {
+  put(config, checkpoint, ...rest) {
+    const values = { ...checkpoint.channel_values };
+    if (values[START]) values[START] = { messages: values[START].messages.map(({ content }) => new HumanMessage(content)) };
+    return super.put(config, { ...checkpoint, channel_values: values }, ...rest);
+  }
+}
+
+const appending = Annotation.Root({ messages: Annotation({ reducer: (old, added) => old.concat(added), default: () => [] }) });
+for (const [kind, state] of Object.entries({ plain: STATES.plain, delta: STATES.delta, appending })) {
+  for (const way of ['delete', 'edit']) {
+    for (const Saver of [FastpacaSaver, SaverWithoutInputIds]) {
+      test(`${way}, ${kind} channel, replay of an input, ${Saver.name}`, async () => {
+        const [saver, thread] = [new Saver({ client }), newThread()];
+        const chat = contextOf(saver, thread);
+        let prompt;
+        const graph = chatGraph(saver, async ({ messages }, config) => {
+          prompt = texts(await saver.window(messages, config));
+          return { messages: [new AIMessage({ id: crypto.randomUUID(), content: 'Yes.' })] };
+        }, state);
+        for (const input of [['q0'], [SECRET, 'q1'], [SECRET]]) await graph.invoke({ messages: input.map(text => new HumanMessage(text)) }, thread);
+        const [last, middle] = (await all(graph.getStateHistory(thread))).filter(({ next }) => next[0] === START).map(({ config }) => config);
+        const questions = list => list.filter(text => text !== 'Yes.');
+        const replay = async config => {
+          await graph.invoke(null, config);
+          const shown = questions(texts(await liveView(saver, thread)));
+          assert.deepEqual(questions(prompt), shown);
+          return shown;
+        };
+        const removeFirstCopy = async () => {
+          const { seq, id = `msg_${seq}` } = (await liveView(saver, thread)).find(({ content }) => content === SECRET);
+          await (way === 'delete' ? chat.remove(id) : chat.putMessage(id, REDACTED));
+          return REMOVALS[way][1];
+        };
+
+        const remains = await removeFirstCopy();
+        assert.deepEqual(await replay(last), ['q0', ...remains, 'q1', SECRET], "the user's same words");
+        // That replay has stored the question again.
+        const want = ['q0', ...remains, 'q1', ...(await removeFirstCopy())];
+        assert.deepEqual(await replay(last), want);
+        assert.deepEqual(await replay(last), want, 'a second time');
+        assert.deepEqual(await replay(middle), ['q0', ...remains, 'q1']);
+        assert.doesNotMatch(JSON.stringify(await graph.getState(middle)), /hunter2/);
+      });
+    }
+  }
+}
+
+for (const kind of ['plain', 'delta']) {
+  for (const way of ['delete', 'edit']) {
+    const [state, [remove, remains]] = [STATES[kind], REMOVALS[way]];
+    for (const replaysFirst of [false, true]) {
+      test(`${way}, ${kind} channel, return to a branch${replaysFirst ? ' after a replay' : ''}`, async () => {
+        const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
+        let prompt;
+        const graph = chatGraph(saver, async ({ messages }, config) => {
+          prompt = texts(await saver.window(messages, config));
+          return { messages: [new AIMessage({ id: crypto.randomUUID(), content: 'Yes.' })] };
+        }, state);
+        const ask = async (id, content, config) => {
+          await graph.invoke({ messages: [new HumanMessage({ id, content })] }, config);
+          return (await graph.getState(thread)).config;
+        };
+        const fork = await ask('q0', 'q0', thread);
+        const branch = await ask('m1', SECRET, thread);
+        // A replay stores the message again.
+        if (replaysFirst) await graph.invoke(null, (await all(graph.getStateHistory(thread))).find(({ next }) => next[0] === START).config);
+        await remove(contextOf(saver, thread));
+        await ask('q2', 'q2', fork);
+        await ask('q3', 'q3', branch);
+        assert.deepEqual(prompt.filter(text => text !== 'Yes.'), ['q0', ...remains, 'q3']);
+      });
+    }
+  }
+}
+
 /** Returns a function that asks a graph whose first step calls `meanwhile`, and returns what its model has read. */
 function interrupted(state, saver, thread) {
   let [prompt, other] = [[], undefined];

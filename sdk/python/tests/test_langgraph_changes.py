@@ -4,6 +4,7 @@ import base64
 import functools
 import itertools
 import json
+import operator
 import re
 import unittest
 import uuid
@@ -32,6 +33,10 @@ def delta_state(every: int) -> Any:
     return TypedDict("State", {"messages": Annotated[list, channel]})
 
 
+class AppendingState(TypedDict):
+    messages: Annotated[list, operator.add]
+
+
 STATES = {"plain": MessagesState, "delta": delta_state(50), "snapshots": delta_state(3)}
 REMOVALS: dict[str, tuple[Callable[[Any], object], list[str]]] = {
     "delete": (lambda chat: chat.remove("m1"), []),
@@ -50,6 +55,17 @@ def decoded(log: object) -> str:
     return text + "".join(str(base64.b64decode(one)) for one in packed)
 
 
+class SaverWithoutInputIds(FastpacaSaver):
+    """Stores a run's input as under LangGraph 1.2, which gives it no ids."""
+
+    def put(self, config: Any, checkpoint: Any, *rest: Any) -> Any:
+        values = dict(checkpoint["channel_values"])
+        if START in values:
+            given = values[START]["messages"]
+            values[START] = {"messages": [HumanMessage(one.content, id=None) for one in given]}
+        return super().put(config, {**checkpoint, "channel_values": values}, *rest)
+
+
 class Changes(unittest.TestCase):
     def setUp(self) -> None:
         self.client = Client(URLS)
@@ -58,8 +74,8 @@ class Changes(unittest.TestCase):
         #: What another program does during a run.
         self.meanwhile: Callable[[], object] = object
 
-    def graph_of(self, client: Client, state: Any) -> Any:
-        saver = FastpacaSaver(client)
+    def graph_of(self, client: Client, state: Any, saver_class: Any = FastpacaSaver) -> Any:
+        saver = saver_class(client)
 
         def reply(now: Any, config: RunnableConfig) -> dict[str, Any]:
             self.meanwhile()
@@ -98,6 +114,69 @@ class Changes(unittest.TestCase):
         ask("q4", at=earlier)
         self.assertEqual(questions(self.prompt), ["q0", *remains, "q4"], "time travel")
         self.assertEqual("hunter2" in decoded(list(chat.messages(live=False))), way != "purge")
+
+    def test_no_replay_of_an_input_undoes_them(self) -> None:
+        states = {"plain": MessagesState, "delta": STATES["delta"], "appending": AppendingState}
+        savers = (FastpacaSaver, SaverWithoutInputIds)
+        for kind, way, saver in itertools.product(states, ("delete", "edit"), savers):
+            with self.subTest(kind=kind, way=way, saver=saver.__name__):
+                self.check_replay(self.graph_of(self.client, states[kind], saver), way)
+
+    def check_replay(self, graph: Any, way: str) -> None:
+        config = new_thread()
+        chat = self.client.context(graph.checkpointer.context_id(*config["configurable"].values()))
+        for texts in (["q0"], [SECRET, "q1"], [SECRET]):
+            graph.invoke({"messages": [HumanMessage(text) for text in texts]}, config)
+        history = graph.get_state_history(config)
+        last, middle, _ = (one.config for one in history if one.next == (START,))
+
+        def replay(at: RunnableConfig) -> list[object]:
+            graph.invoke(None, at)
+            shown = questions(one["content"] for one in chat.messages())
+            self.assertEqual(questions(self.prompt), shown)
+            return shown
+
+        def remove_first_copy() -> list[str]:
+            stored = next(one for one in chat.messages() if one["content"] == SECRET)
+            if way == "delete":
+                chat.remove(stored["seq"])
+                return []
+            chat.put_message({**REDACTED, "id": stored.get("id") or f"msg_{stored['seq']}"})
+            return ["redacted"]
+
+        remains = remove_first_copy()
+        self.assertEqual(replay(last), ["q0", *remains, "q1", SECRET], "the user's same words")
+        # That replay has stored the question again.
+        want = ["q0", *remains, "q1", *remove_first_copy()]
+        self.assertEqual(replay(last), want)
+        self.assertEqual(replay(last), want, "a second time")
+        self.assertEqual(replay(middle), ["q0", *remains, "q1"])
+        self.assertNotIn("hunter2", str(graph.get_state(middle)))
+
+    def test_no_return_to_a_branch_undoes_them(self) -> None:
+        cases = itertools.product(("plain", "delta"), ("delete", "edit"), (False, True))
+        for kind, way, replays_first in cases:
+            with self.subTest(kind=kind, way=way, replays_first=replays_first):
+                self.check_branch(self.graph_of(self.client, STATES[kind]), way, replays_first)
+
+    def check_branch(self, graph: Any, way: str, replays_first: bool) -> None:
+        config = new_thread()
+        chat = self.client.context(graph.checkpointer.context_id(*config["configurable"].values()))
+        remove, remains = REMOVALS[way]
+
+        def ask(id: str, text: str = "", at: Any = config) -> RunnableConfig:
+            graph.invoke({"messages": [HumanMessage(text or id, id=id)]}, at)
+            return graph.get_state(config).config
+
+        fork = ask("q0")
+        branch = ask("m1", SECRET)
+        if replays_first:  # which stores the message again
+            history = graph.get_state_history(config)
+            graph.invoke(None, next(one.config for one in history if one.next == (START,)))
+        remove(chat)
+        ask("q2", at=fork)
+        ask("q3", at=branch)
+        self.assertEqual(questions(self.prompt), ["q0", *remains, "q3"])
 
     def test_no_run_in_flight_undoes_them(self) -> None:
         for kind, way in itertools.product(STATES, REMOVALS):

@@ -11,6 +11,8 @@ import type { Thread } from './thread.js';
 
 /** The new form of messages by id, or undefined for a deleted one. */
 export type Changed = Map<unknown, BaseMessage | undefined>;
+/** A message and its edited form, or undefined if it was deleted. */
+export type Change = [original: BaseMessage, current: BaseMessage | undefined];
 
 type Place = Pick<CheckpointRecord, 'namespace' | 'checkpoint' | 'announces'>;
 
@@ -38,14 +40,25 @@ export class Changes {
       const entry = entries.get(seq);
       if (entry && (entry.role === RECORD_ROLE || (await this.isAnnounced(seq)))) continue;
       const atPlace = moved.find(([place]) => place === seq)?.[1];
-      const replacement = live.findLast(one => (entry ? one.id === (entry.id ?? `msg_${seq}`) : one.seq === atPlace));
-      if (replacement) await this.adopt(replacement);
-      changes.set(seq, replacement ? [replacement.seq] : []);
+      const id = entry?.id ?? `msg_${seq}`;
+      const replacement = live.findLast(one => (entry ? one.id === id : one.seq === atPlace));
+      if (replacement) {
+        await this.adopt(replacement);
+        changes.set(seq, [replacement.seq]);
+      } else {
+        changes.set(seq, entry ? await this.editOnOtherBranch(id) : []);
+      }
     }
     return seqs.flatMap(seq => changes.get(seq) ?? seq);
   }
 
-  /** Returns the changes to the messages of a delta channel, which refers to no seqs. */
+  /** Returns the seq of the newest version of a message if only a saver has removed it, or none. */
+  private async editOnOtherBranch(id: string): Promise<number[]> {
+    const [newest] = await Array.fromAsync(this.thread.context.versions<Entry>(id));
+    return newest && (await this.isAnnounced(newest.seq)) ? [newest.seq] : [];
+  }
+
+  /** Returns the changes to messages that have no seq, as in a delta channel. */
   async ofMessages(messages: BaseMessage[]): Promise<Changed> {
     const { thread, packer } = this;
     const byId = new Map((await thread.liveView()).map(entry => [entry.id, entry]));
@@ -55,17 +68,23 @@ export class Changes {
       const live = byId.get(id);
       if (!id || live?.key === keys[n]) continue;
       const former = (await Array.fromAsync(thread.context.versions<Entry>(id))).filter(({ seq }) => seq !== live?.seq);
-      if (former.length === 0 || (await this.isAnnounced(former[0].seq))) continue;
-      if (!live) {
+      if (former.length === 0) continue;
+      const [newest] = former;
+      const isSavers = await this.isAnnounced(newest.seq);
+      if (!live && !isSavers) {
         changed.set(id, undefined);
         continue;
       }
       // Any other text is an edit by the graph, which the live view is about to get.
-      const own = former.filter(({ metadata }) => metadata?.langgraph).map(keyOf);
-      const restored = await Promise.all(own.map(key => restoredKey(key, packer)));
-      if (![...own, ...restored].includes(keys[n])) continue;
-      await this.adopt(live);
-      changed.set(id, await messageOf(JSON.parse(thread.keys.get(live.seq)!) as Entry, packer));
+      const own = former.filter(({ metadata }) => metadata?.langgraph);
+      const restored = await Promise.all(own.map(entry => restoredKey(keyOf(entry), packer)));
+      const copy = own.find((entry, at) => keyOf(entry) === keys[n] || restored[at] === keys[n]);
+      // Time travel may have taken another program's edit out of the live view since.
+      if (!copy || (isSavers && (await this.isAnnounced(copy.seq)))) continue;
+      if (!live && own.includes(newest)) thread.remember(newest.seq, keyOf(newest));
+      const current = live ?? newest;
+      await this.adopt(current);
+      changed.set(id, await messageOf(JSON.parse(thread.keys.get(current.seq)!) as Entry, packer));
     }
     return changed;
   }
@@ -95,7 +114,7 @@ export class Changes {
   }
 
   /** Makes another program's entry a message of the saver. */
-  private async adopt(entry: LiveEntry): Promise<void> {
+  private async adopt(entry: Pick<LiveEntry, 'seq'>): Promise<void> {
     if (this.thread.keys.has(entry.seq)) return;
     const [stored] = await this.thread.entries([entry.seq]);
     if (stored) await adoptEntry(this.thread, this.packer, stored);
