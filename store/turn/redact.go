@@ -188,11 +188,35 @@ func (m *matcher) revives(reached uint64) bool {
 	}
 	// No question has followed the purged one.
 	afterLastQuestion, _ := m.placesAfter(m.stored.firstQuestion(0))
-	if m.hasNewestInput(m.remembered(max(afterLastQuestion, reached+1), m.log.Last())) {
-		return true
+	purgedSince := max(afterLastQuestion, reached+1)
+	if m.hasNewestInput(m.remembered(purgedSince, m.log.Last())) {
+		// A client that resends its history sends a question alone only if that is its first.
+		return !m.isLoneQuestion() || m.hasNewestInput(m.remembered(purgedSince, m.firstAnswer()))
 	}
 	// It was the next question after the request's history.
 	return m.Quotes && reached > 0 && m.hasNewestInput(m.purgedBetween(reached, m.questionAfter(reached)))
+}
+
+// isLoneQuestion reports whether the request may come from a client that sends only what its user has just typed.
+func (m *matcher) isLoneQuestion() bool {
+	isAuto := !m.Record && !m.FullHistory
+	return isAuto && !m.Retry && m.sent.count() == m.prefill+1 && m.sent.list[m.newest].asks()
+}
+
+// firstAnswer returns the place of the first reply to a question, even a hidden or purged one, or else the last place.
+func (m *matcher) firstAnswer() uint64 {
+	asked := false
+	for place := uint64(1); place <= min(m.log.Last(), MaxCompared); place++ {
+		print, _ := m.log.Former(place)
+		if m.log.Down(place) == place {
+			print = m.log.Shown(place)
+		}
+		if asked && print.reply {
+			return place
+		}
+		asked = asked || print.asks()
+	}
+	return m.log.Last()
 }
 
 // questionAfter returns the next place with a live question, or the one after the last.

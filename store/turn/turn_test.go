@@ -339,7 +339,7 @@ func TestMatch(t *testing.T) {
 		{name: "first of several asked again", stored: "a A b B", sent: "a", fresh: "a", differs: true, Options: Options{Record: true}},
 		{name: "purged question edited", stored: "a A x:b tool B c C", sent: "a A d", fresh: "d", cut: 3},
 		{name: "purged reply left out", stored: "a A x:More B", sent: "a A c", fresh: "c"},
-		{name: "purged question alone", stored: "a A x:b tool B", sent: "b", fresh: "b", revives: true},
+		{name: "purged question alone", stored: "a A x:b tool B", sent: "b", fresh: "b"},
 		{name: "and its reply purged", stored: "x:a x:A", sent: "a", fresh: "a", revives: true},
 		{name: "older purged question asked again", stored: "x:a A b B", sent: "a", fresh: "a"},
 		{name: "purged exchange again after hidden steps", stored: "a A b tool B x:c x:C", sent: "b B c", fresh: "c", revives: true},
