@@ -14,6 +14,7 @@ import (
 //	q1 a1 -q2 a2              q1 a1' q2 a2 q3           q2
 //	q1 a1 -q2 a2              q1 a1 a2 q2               nothing: the user says it again
 //	q1 a1 -q2 a2 q2 a3        q1 a1 a2 q2 a3 q4         nothing: the context has that text again
+//	q1 a1 -q2 a2 q2 a3        q1 a1 q2 a2 q2 a3 q4      the first q2, which stands where the deleted one stood
 
 // removeDeleted adds the copies of deleted messages to Window.Purged.
 func (t *planner) removeDeleted() {
@@ -27,33 +28,103 @@ func (t *planner) removeDeleted() {
 	}
 	log := t.log() // a message that cannot be read fails no turn for that
 	removed := log.removedTexts()
-	isDeleted := map[[2]uint64]bool{}
+	deleted := map[[2]uint64]*occurrences{}
 	for _, print := range history {
 		text := textOf(print)
 		if seq := removed[text]; seq > 0 && log.isDeleted(seq) {
-			isDeleted[text] = true
+			deleted[text] = &occurrences{deleted: seq}
 		}
 	}
-	if len(isDeleted) == 0 {
+	if len(deleted) == 0 {
 		return
 	}
-	last := log.Last()
+	end := log.Last()
+	if t.out.Cut > 0 {
+		end = t.out.Cut - 1
+	}
+	log.findOccurrences(deleted, end)
+	copies := slices.Concat(t.out.Purged, deletedCopies(history, deleted, log, end))
+	slices.Sort(copies)
+	t.out.Purged = slices.Compact(copies)
+}
+
+// occurrences are the places at which the log has the text of a deleted message.
+type occurrences struct {
+	deleted uint64 // the newest that was deleted
+	// gone are that one and the earlier hidden ones. kept are those that the model may read. Both ascend.
+	gone, kept []uint64
+	// isRepeated says that the text is live, or was said again. The turn may be about to replace that message.
+	isRepeated bool
+}
+
+// findOccurrences completes those of some texts, for a turn that keeps the live messages up to the place end.
+func (l *storedLog) findOccurrences(texts map[[2]uint64]*occurrences, end uint64) {
+	last := l.Last()
 	for seq := last - min(last, MaxCompared) + 1; seq <= last; seq++ {
-		text := textOf(log.print(seq))
-		_, isLive := t.op.View.Ext.Edits.Place(seq)
-		// A later message with the text may be on another branch by now, to which the user can return.
-		if isDeleted[text] && (isLive || seq > removed[text]) {
-			delete(isDeleted, text)
+		found := texts[textOf(l.print(seq))]
+		if found == nil {
+			continue
+		}
+		place, isLive := l.op.View.Ext.Edits.Place(seq)
+		switch {
+		case isLive && place > end:
+		case isLive:
+			found.kept = append(found.kept, place)
+		case seq > found.deleted: // it is on another branch by now, to which the user can return
+			found.kept = append(found.kept, seq)
+		default:
+			found.gone = append(found.gone, seq)
+			continue
+		}
+		found.isRepeated = true
+	}
+	for _, found := range texts {
+		slices.Sort(found.kept) // an edit has a later seq than its place
+	}
+}
+
+// deletedCopies returns the indexes of the copies of deleted messages in a history. If the log has such a text
+// more than once, the neighbors of a copy say which one it is.
+func deletedCopies(history []Print, deleted map[[2]uint64]*occurrences, log Log, end uint64) (copies []int) {
+	others := slices.Clone(history)
+	for i, print := range others {
+		if deleted[textOf(print)] != nil {
+			others[i] = Print{}
 		}
 	}
-	copies := slices.Clone(t.out.Purged)
-	for i, print := range history {
-		if isDeleted[textOf(print)] {
+	// Each message stands after the place of the nearest earlier one that is live.
+	after := Align(others, log, end)
+	for i := range after {
+		if i > 0 && (after[i] == 0 || others[i].IsBlank()) {
+			after[i] = after[i-1]
+		}
+	}
+	before := log.Last() + 1
+	for i, print := range slices.Backward(history) {
+		if i+1 < len(after) && after[i+1] != after[i] {
+			before = after[i+1]
+		}
+		found := deleted[textOf(print)]
+		if found != nil && found.takeCopy(after[i], before) {
 			copies = append(copies, i)
 		}
 	}
-	slices.Sort(copies)
-	t.out.Purged = slices.Compact(copies)
+	return copies
+}
+
+// takeCopy reports whether a resent message between two places is the copy of a deleted one. Call it for the
+// newest first: each kept message accounts for one copy.
+func (o *occurrences) takeCopy(after, before uint64) (isDeleted bool) {
+	if !o.isRepeated {
+		return true
+	}
+	older, _ := slices.BinarySearch(o.kept, before)
+	if older > 0 && o.kept[older-1] > after {
+		o.kept = o.kept[:older-1]
+		return false
+	}
+	next, _ := slices.BinarySearch(o.gone, after+1)
+	return next < len(o.gone) && o.gone[next] < before
 }
 
 // resentHistory returns the request up to its last reply that has input after it. The user may say anything
