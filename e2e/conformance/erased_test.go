@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -75,6 +76,8 @@ const (
 	firstQuestion = "Which saddles do you sell?"
 	// callsBefore is the number of model calls that may have the secret.
 	callsBefore = 3
+	// maxRunningClients bounds the memory of the frameworks' processes.
+	maxRunningClients = 4
 )
 
 var (
@@ -253,8 +256,11 @@ func (r *erasureRig) ending(c *erasure) *plot {
 	}
 }
 
-// play starts each client once.
+// play starts each client once. They run side by side, since each has its own chats.
 func (r *erasureRig) play(cases []*erasure, plotOf func(*erasure) *plot) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	slots := make(chan struct{}, maxRunningClients)
 	for i := range r.clients {
 		var plots []*plot
 		for _, c := range cases {
@@ -262,9 +268,14 @@ func (r *erasureRig) play(cases []*erasure, plotOf func(*erasure) *plot) {
 				plots = append(plots, plotOf(c))
 			}
 		}
-		if len(plots) > 0 {
-			r.t.Run(r.clients[i].name, func(t *testing.T) { r.clients[i].play(t, plots) })
+		if len(plots) == 0 {
+			continue
 		}
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			r.t.Run(r.clients[i].name, func(t *testing.T) { r.clients[i].play(t, plots) })
+		})
 	}
 }
 
