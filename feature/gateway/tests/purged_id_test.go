@@ -83,3 +83,14 @@ func TestHistoryContinuesAnExpiredChat(t *testing.T) {
 		g.hasHistory("c", "a", "re: a", "b", "re: b")
 	})
 }
+
+// By its messages, such a request cannot be told from that of a stale tab.
+func TestNewChatOfAPurgedIDAcceptsAnUnknownHistory(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.turn(chat, "c", nil, "secret")
+		g.OK("POST", contextPath("c")+"/purge", nil)
+		g.turn(chat, "c", nil, "a")
+		g.turn(chat, "c", nil, "Summary: a", "Got it.", "b")
+		require.Equal(t, []string{"Summary: a", "Got it.", "b"}, g.Last().Texts())
+	})
+}
