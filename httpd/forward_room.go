@@ -36,6 +36,10 @@ const (
 	// largeForwardWait is how long further ones wait. No client can hold up those before them, so it is
 	// longer than roomWait. Our clients try another node after 10 s.
 	largeForwardWait = 6 * time.Second
+	// largeForwardTime is what a call gets beyond store.RouteWait if its request or response exceeds usualAllowance.
+	// The first window of a chat on a new leader reads each of its files, which may be a gigabyte. A retry would
+	// only add its own reads, so this is long. A call that may be repeated leaves a dead or deposed leader at once.
+	largeForwardTime = 2 * time.Minute
 )
 
 // readsMessages reports whether op writes nothing, and may have a large response.
@@ -50,6 +54,9 @@ func (op *operation) hasAllowance() bool {
 
 // forwardWithRoom is forward for a response that needs the caller's room.
 func (s *Server) forwardWithRoom(ctx *fasthttp.RequestCtx, w *work, op *operation, group uint32, deadline time.Time) error {
+	if len(ctx.Request.Body()) > usualAllowance {
+		deadline = deadline.Add(largeForwardTime)
+	}
 	if !op.hasAllowance() {
 		return s.forward(ctx, w, op, group, 0, deadline)
 	}
@@ -59,11 +66,11 @@ func (s *Server) forwardWithRoom(ctx *fasthttp.RequestCtx, w *work, op *operatio
 		return err
 	}
 	ctx.Response.Header.Del(fasthttp.HeaderRetryAfter)
-	left := time.Until(deadline) // the caller's wait for its own requests is no fault of the leader
 	if err := s.takeRoom(w, size, s.roomWait); err != nil {
 		return err
 	}
-	fetch := func() { err = s.forward(ctx, w, op, group, anySize, time.Now().Add(left)) }
+	// Its time begins after the caller's wait for its own requests, which is no fault of the leader.
+	fetch := func() { err = s.forward(ctx, w, op, group, anySize, time.Now().Add(store.RouteWait+largeForwardTime)) }
 	if !s.largeForwards.Do(callerOf(&w.who), largeForwardWait, fetch) {
 		return errNoRoom
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/httpd/routertest"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 )
 
 // meteredRouter counts the bytes that leaders send.
@@ -67,6 +68,30 @@ func TestLeaderSendsNothingLargeToACallerWithoutRoom(t *testing.T) {
 	require.Len(t, leader.client().History("c"), 4, "no append was repeated")
 	follower.awaitRoomUse(0, 0)
 	leader.awaitRoomUse(0, 0)
+}
+
+// slowRouter is a Router whose leader needs twice store.RouteWait for a large request or response.
+type slowRouter struct{ Router }
+
+func (r slowRouter) Forward(shard uint32, req, dst []byte, again bool, deadline time.Time) ([]byte, state.Code, bool) {
+	answer, code, unsure := r.Router.Forward(shard, req, dst, again, deadline)
+	isLarge := max(len(req), len(answer)) > usualAllowance
+	if isLarge && time.Until(deadline) < 2*store.RouteWait {
+		return dst, state.CodeTimeout, true
+	}
+	return answer, code, unsure
+}
+
+// A leader that has just taken over reads each file of a window from its disk.
+func TestLeaderGetsTimeForLargeMessages(t *testing.T) {
+	withGateway := withProvider(t, http.HandlerFunc(sayDone), new(gateway.Metrics))
+	c := newTestCluster(t, 2, withGateway, largeBodies, func(cfg *Config) { cfg.Router = slowRouter{cfg.Router} })
+	follower := c.nodes[1]
+	follower.addPhotos()
+	follower.ok(200, "POST", chatPathOf("c"), chatBody("m", false, shortQuestion))
+	for _, question := range []string{shortQuestion, photo(usualAllowance + 100)} {
+		require.Contains(t, follower.ok(201, "POST", "/v1/contexts/c/messages?window=true", `{"message":`+question+`}`)[:100], windowField)
+	}
 }
 
 // A user says the same twice, and the second turn needs a retry. That must not replace the first turn.

@@ -22,8 +22,8 @@ import (
 type Router interface {
 	store.Leaders
 	// Forward sends req, which Server.ServeForwarded of the other end reads, to the group's leader and
-	// appends what that answered to dst, without its first byte. It waits for a leader and its response
-	// until the request's deadline. again says that the request may be sent once more after an
+	// appends what that answered to dst, without its first byte. It waits for the response until the request's
+	// deadline, but for a leader store.RouteWait at most. again says that the request may be sent once more after an
 	// answer was lost; unsure, that this happened: an attempt before the one that the code and the answer
 	// are about may have been carried out. req is not kept. Codes:
 	//
