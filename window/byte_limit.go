@@ -54,17 +54,29 @@ func mayExceedBytes(v *state.View, w ring.Window, format string) bool {
 	return s.Bytes() > most
 }
 
+// leastSelectionRoom exceeds the allowance of a forwarded read, which therefore gets the time of a large one.
+const leastSelectionRoom = 4 << 20
+
 // reserveForSelection takes room for one large message. The first selection in a chat with many of them
 // reads one after the other.
 func reserveForSelection(v *state.View, r *Request) error {
 	if r.Room == nil || !v.HasBodies() || !mayExceedBytes(v, v.Stored(), r.Render.Format) {
 		return nil
 	}
-	largest := 0
+	largest := leastSelectionRoom
 	for _, body := range v.Bodies(v.LiveFrom, v.Last) {
 		largest = max(largest, int(body.Size))
 	}
 	return r.Room.Reserve(largest)
+}
+
+// unloadWhileCounting spares a second read of each file, if the read counts them again and may have too many.
+func (d *derived) unloadWhileCounting() {
+	r, b := &d.counts, &d.bytes
+	v := r.stored
+	if r.isActive() && b.render.Format != "" && v.HasBodies() && mayExceedBytes(v, v.Stored(), b.render.Format) {
+		r.unloader = b
+	}
 }
 
 // watchBytes keeps the selections from d.from from holding files, if there may be too many.

@@ -91,6 +91,8 @@ type recount struct {
 	stored *state.View
 	known  *knownCounts
 	own    knownCounts // takes the place of the memo's outside Build
+	// unloader, unless it is nil, sees each large message that is counted.
+	unloader *byteLimit
 
 	// These make up the view that the selector sees.
 	view  state.View
@@ -168,6 +170,9 @@ type logRecounter recount
 // Recount implements ring.Recounter.
 func (r *logRecounter) Recount(seq uint64) uint32 {
 	json, _, meta := r.stored.Message(seq)
+	if r.unloader != nil && len(json) >= ring.LargeMessage {
+		r.unloader.Unloaded(seq, len(json), func() []byte { return json })
+	}
 	return r.Recounter.Recount(json, seq, meta.Tokens)
 }
 
