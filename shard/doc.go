@@ -139,7 +139,7 @@
 //   - A node's first window of an agent's run reads the steps of about two budgets, and up to 10,000
 //     older messages to find the dialogue, before the request takes room.
 //   - Messages in history/ or the archive have no index of ids and sizes. The first request that names
-//     a message by its id reads them once, and a page reads those that it passes.
+//     an older message by its id reads them once, and a page reads those that it passes.
 //   - A feed's event loads the messages of an idle context that was cut to its budget.
 //
 // # Purges

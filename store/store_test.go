@@ -96,6 +96,28 @@ func TestFindInParts(t *testing.T) {
 	}
 }
 
+// A few large messages take as long to read as thousands of small ones.
+func TestFindStopsAfterLargeMessages(t *testing.T) {
+	large := []byte(`{"seq":1,"content":"` + strings.Repeat("a", edit.FollowBytes) + `"}`)
+	op := newOp(t)
+	for range 3 {
+		_, err := op.Append(say("x"))
+		require.NoError(t, err)
+	}
+	f, err := op.OpenFinder()
+	require.NoError(t, err)
+	defer f.Close()
+	f.until = time.Time{}
+	f.finder.Forward = func(uint64) ([]byte, bool) { return large, true }
+	for through := range uint64(2) {
+		_, err = f.Find("missing")
+		require.ErrorIs(t, err, ErrUnavailable)
+		require.Equal(t, through+1, f.finder.Index.Through())
+	}
+	_, err = f.Find("missing")
+	require.NoError(t, err)
+}
+
 func TestPartOfAPage(t *testing.T) {
 	for _, older := range []string{"2 AQABAAAA\n{},{}", "0 -\n", `{"error":"invalid_query","message":"x"}`, "", "\x01"} {
 		_, served := readPart([]byte(older))

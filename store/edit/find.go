@@ -21,8 +21,13 @@ var (
 	ErrIndexing = errors.New("the message ids of this long history are still being indexed, and nothing was written; retry shortly")
 )
 
-// FollowRun is the number of messages that a request adds to the index even if it is late.
-const FollowRun = 4096
+const (
+	// A request adds FollowRun messages to the index even if it is late, or fewer if it has read FollowBytes.
+	FollowRun   = 4096
+	FollowBytes = 4 << 20
+	// recentMax bounds the messages that are searched without the index.
+	recentMax = 256
+)
 
 // Finder finds the messages of a context by their ids.
 type Finder struct {
@@ -61,10 +66,13 @@ func (f *Finder) key(seq uint64) (ring.Key, error) {
 
 // Find returns the newest message of the live view with this id, or 0. In a run that may be any step.
 func (f *Finder) Find(id string) (seq uint64, err error) {
+	hash := hashOf(id)
+	if seq, err := f.findRecent(hash); err != nil || seq > 0 {
+		return seq, err
+	}
 	if err := f.follow(); err != nil {
 		return 0, err
 	}
-	hash := hashOf(id)
 	f.Index.Find(hash, func(at uint64) bool {
 		if !f.isLive(at) {
 			return true
@@ -84,6 +92,28 @@ func (f *Finder) Find(id string) (seq uint64, err error) {
 		return 0, err
 	}
 	return seq, nil
+}
+
+// findRecent is Find among the newest messages, in a chat with large ones. It returns 0 unless the index would have to
+// read history first, where only a message itself tells its id.
+func (f *Finder) findRecent(hash uint64) (uint64, error) {
+	v := f.View
+	if !v.HasBodies() || f.firstUnindexed() >= v.First {
+		return 0, nil
+	}
+	for seq := v.Last; seq >= v.First && v.Last-seq < recentMax && !f.Late(); seq-- {
+		if !f.isLive(seq) {
+			continue
+		}
+		key, err := f.key(seq)
+		if err != nil {
+			return 0, err
+		}
+		if key.ID == hash {
+			return seq, nil
+		}
+	}
+	return 0, nil
 }
 
 // Candidates returns the messages of the log that may have this id, the newest first.
@@ -170,11 +200,16 @@ func GeneratedSeq(id string) uint64 {
 	return seq
 }
 
+// firstUnindexed returns the oldest seq of the view that the index lacks.
+func (f *Finder) firstUnindexed() uint64 {
+	f.Index.Of(ids.Life{CreatedMs: f.View.CreatedMs(), Born: f.View.Ext.Born})
+	return f.Index.Through() + 1
+}
+
 // follow adds what was written since to the index.
 func (f *Finder) follow() error {
 	v := f.View
-	f.Index.Of(ids.Life{CreatedMs: v.CreatedMs(), Born: v.Ext.Born})
-	first := f.Index.Through() + 1
+	first, bytesRead := f.firstUnindexed(), 0
 	for seq := first; seq <= v.Last; seq++ {
 		key, noted := v.Key(seq)
 		if !noted {
@@ -183,9 +218,11 @@ func (f *Finder) follow() error {
 				return ErrHistory
 			}
 			key = run.KeyOf(json)
+			bytesRead += len(json)
 		}
 		f.Index.Add(seq, key.ID)
-		if (seq-first+1)%FollowRun == 0 && seq < v.Last && f.Late() {
+		mayStop := (seq-first+1)%FollowRun == 0 || bytesRead >= FollowBytes
+		if mayStop && seq < v.Last && f.Late() {
 			return ErrIndexing
 		}
 	}
