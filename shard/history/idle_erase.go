@@ -9,14 +9,19 @@ import (
 	"github.com/fastpaca/context-store/internal/planted"
 )
 
-// eraseChunk is how much is overwritten at a time.
-const eraseChunk = 256 << 10
+const (
+	// eraseChunk is how much is overwritten at a time.
+	eraseChunk = 256 << 10
+	// largeErasure is the garbage from which on Erase first removes the files that are mostly garbage. The shard takes
+	// no snapshot meanwhile, and the photos of one chat can be gigabytes.
+	largeErasure = 16 << 20
+)
 
 // Erase overwrites every record of a shard that is not live with zeros, durably. After a snapshot
 // that follows a purge no live record has the purged text, so then no file has it, in whichever
 // version of whichever context.
 //
-// This is the one write into a finished file. It needs no free space and copies nothing. A crash
+// This is the one write into a finished file. It needs no free space. A crash
 // in the middle harms nothing, since only dead records change and nobody relies on those.
 func (v *Verdict) Erase(confirm Confirm) error {
 	if planted.On(planted.IdleNotErased) {
@@ -28,12 +33,28 @@ func (v *Verdict) Erase(confirm Confirm) error {
 	if err := confirmDead(v.files, confirm); err != nil {
 		return err
 	}
+	if v.unerasedBytes() > largeErasure {
+		// What any other error leaves, such as a full disk, is overwritten.
+		if _, _, err := v.Reclaim(confirm); SyncFailed(err) {
+			return err
+		}
+	}
 	for _, f := range v.files {
 		if err := v.d.eraseDead(f.file, f.unerased()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return v.d.removeUnlisted(v.shard)
+}
+
+// unerasedBytes returns how much Erase would overwrite.
+func (v *Verdict) unerasedBytes() (n int64) {
+	for _, f := range v.files {
+		for _, r := range f.unerased() {
+			n += int64(r.length)
+		}
+	}
+	return n
 }
 
 // eraseDead is Erase for one file.

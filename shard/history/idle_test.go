@@ -215,6 +215,33 @@ func TestEraseWritesWhatItRemoves(t *testing.T) {
 	requireRecords(t, openIdle(t, after), live)
 }
 
+// TestLargeErasureRemovesFiles instead of overwriting them, unless the disk has no room for their live records.
+func TestLargeErasureRemovesFiles(t *testing.T) {
+	photo := make([]byte, 17<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(photo) // never fails
+	live, dead := Ref{1, 1}, Ref{2, 1}
+	copy(photo, markOf(dead))
+	for _, isFull := range []bool{false, true} {
+		mem := walfs.NewMem()
+		w := openIdle(t, mem).Writer(0)
+		require.NoError(t, w.Add(live, recordOf(live)))
+		require.NoError(t, w.Add(dead, photo))
+		require.NoError(t, w.Commit())
+		require.True(t, bytes.Contains(idleText(t, mem), []byte(markOf(dead))))
+		d := openIdle(t, walfs.NewFaulty(mem, func(c walfs.Call) walfs.Fault {
+			if isFull && c.Op == walfs.OpCreate {
+				return walfs.Fault{Err: syscall.ENOSPC}
+			}
+			return walfs.Fault{}
+		}))
+		require.NoError(t, d.Judge(0, Refs{live}).Erase(confirmAll))
+		require.Equal(t, isFull, d.Stats().ErasedBytes > 0)
+		after := mem.Crash(rand.New(rand.NewPCG(1, 1)), walfs.CrashOptions{})
+		require.False(t, bytes.Contains(idleText(t, after), []byte(markOf(dead))))
+		requireRecords(t, openIdle(t, after), Refs{live})
+	}
+}
+
 // TestErasedRecordComesBack: a record is erased as garbage, and later stored again. After a restart
 // the indexes list both, and neither compaction nor erasure may prefer the zeros.
 func TestErasedRecordComesBack(t *testing.T) {
