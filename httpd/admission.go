@@ -129,6 +129,9 @@ type responseRoom struct {
 // Reserve implements store.Room.
 func (r *responseRoom) Reserve(size int) error {
 	s, w := r.server, r.work
+	if w.onlySmall && size > store.FreeLoad {
+		return errNotSmall
+	}
 	if w.roomFor(size) > w.share.Size() {
 		w.share.Release() // requests that kept their room would wait for each other
 	}

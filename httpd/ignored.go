@@ -65,7 +65,7 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 // needsView says whether a parameter of .../messages is ignored for want of view=live: pages of the
 // log go on with from_seq, and are never converted.
 func needsView(ctx *fasthttp.RequestCtx, w *work, name []byte) bool {
-	ofLiveView := string(name) == "before_seq" || (string(name) == "steps" || string(name) == "format") && ctx.IsGet()
+	ofLiveView := string(name) == "before_seq" || string(name) == "small" || (string(name) == "steps" || string(name) == "format") && ctx.IsGet()
 	if w.route != routeMessages || !ofLiveView || w.untrusted() {
 		return false
 	}

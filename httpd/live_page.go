@@ -22,7 +22,7 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) (err error) {
 		p.reject(`parameters "from_seq" and "before_seq" are mutually exclusive; send one of them`)
 	}
 	walk := store.Walk{Unit: store.Joined, From: uint64(max(fromSeq, 1)), Limit: uint64(p.int("limit", 1, maxPage, defaultPage))}
-	format, steps := p.format(), p.flag("steps")
+	format, steps, small := p.format(), p.flag("steps"), p.flag("small")
 	switch {
 	case steps && format != "":
 		p.reject(`parameters "steps" and "format" are mutually exclusive; send one of them`)
@@ -33,6 +33,11 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) (err error) {
 	}
 	if p.err != nil {
 		return p.err
+	}
+	if small {
+		if err := w.admitOnlySmall(); err != nil {
+			return err
+		}
 	}
 	if err := w.Read(); err != nil {
 		return err

@@ -19,13 +19,19 @@ export default async ({ server, open }) => {
   await Promise.all(Array.from({ length: 55 }, (_, i) => store(forkId(i + 1), { gateway_linked: true }, ['Name this chat.'])));
   await store('expired~fork-1-000000000000', { title: 'Orphan', gateway_linked: true }, ['Grade it.']);
 
+  const photo = { type: 'image_url', image_url: { url: 'data:image/png;base64,' + 'A'.repeat(1_200_000) } };
+  await server.api('/v1/contexts/album/messages?create=true', { message: { role: 'user', content: [{ type: 'text', text: 'Which bird?' }, photo] } });
+
   const page = await open(server.url);
   page.setDefaultTimeout(busy);
   const row = page.getByRole('listitem').filter({ hasText: 'Dinner plans' });
   await row.getByText('55 side requests').click();
   await row.getByText('Name this chat.').first().waitFor();
-  assert.deepEqual((await page.locator('a.name').allTextContents()).toSorted(), ['Continued', 'Dinner plans', 'Orphan']);
+  assert.deepEqual((await page.locator('a.name').allTextContents()).toSorted(), ['Continued', 'Dinner plans', 'Orphan', 'album']);
   assert.equal(await page.getByText('side request of').count(), 1);
+  // A large file is read only on request.
+  await page.getByRole('button', { name: 'Show first words' }).click();
+  await page.getByText('Which bird?').waitFor();
 
   await page.getByRole('searchbox').fill('pean');
   await page.getByText('The best 4 matching messages').waitFor();

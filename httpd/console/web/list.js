@@ -285,7 +285,7 @@ export class List extends HTMLElement {
     const shows = JSON.stringify([context, sides]);
     const old = this.rows.get(context.id);
     if (old?.shows === shows) return old;
-    const node = this.item(context, old?.node.querySelector('.what .preview')?.textContent ?? '');
+    const node = this.item(context, old?.node.querySelector('.what .preview:not(:has(button))')?.textContent ?? '');
     if (sides.length) {
       const folded = foldSides(sides, id => this.firstWords(id, ''));
       folded.toggleAttribute('open', Boolean(old?.node.querySelector('.sides[open]')));
@@ -342,11 +342,17 @@ export class List extends HTMLElement {
    */
   firstWords(id, meanwhile) {
     const node = el('span', { class: 'preview dim' }, meanwhile && foreign(meanwhile));
+    const show = async (/** @type {boolean} */ small) => {
+      const { messages } = await getMessages(`${contextPath(id)}/messages?view=live&limit=3&small=${small}`);
+      put(node, foreign(openingWords(messages)));
+    };
+    const showAnyway = () => show(false).catch(error => notice(error.message));
     this.previews = this.previews.then(async () => {
-      if (!node.isConnected) return undefined;
-      const { messages } = await getMessages(contextPath(id) + '/messages?view=live&limit=3');
-      return put(node, foreign(openingWords(messages)));
-    }).catch(() => undefined); // the row is usable without it
+      if (node.isConnected) await show(true);
+    }).catch(error => {
+      // Large files are read only on request. After any other error, the row is usable without its words.
+      if (error.status === 413 && !meanwhile) put(node, el('button', { class: 'link', onclick: showAnyway }, 'Show first words'));
+    });
     return node;
   }
 
