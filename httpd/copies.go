@@ -65,8 +65,8 @@ func readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change, err error)
 		if !maySetSharedSettings(ctx.Request.Body()) {
 			c.Kind = 0
 		}
-	case feature.DeleteContext, feature.RestoreContext:
-		// An import deletes or restores each context by itself, while it may still write the others.
+	case feature.DeleteContext:
+		// An import deletes each context by itself, while it may still write the others.
 		if p.flag("import") {
 			c.Kind = 0
 		}

@@ -85,26 +85,6 @@ func (t *target) isStoreNewer() bool {
 	return t.there != nil && !t.foreign && isLater(t.there.UpdatedAt, t.entry.UpdatedAt)
 }
 
-// undelete restores a context that is deleted in the store, if the export has it active at a later time. That
-// happens in a move between stores, when the source takes a deletion back.
-func (t *target) undelete(ctx context.Context) error {
-	isDeleted := t.there != nil && t.there.tombstoned()
-	if !isDeleted || t.foreign || t.entry.tombstoned() || !isLater(t.entry.UpdatedAt, t.there.UpdatedAt) {
-		return nil
-	}
-	// A context with another time of creation is another chat, which its user has deleted.
-	if t.there.CreatedAt != t.entry.CreatedAt {
-		return nil
-	}
-	t.m.bar.say(fmt.Sprintf("context %q is deleted in the store, but active in the newer file, so the import restores it", t.entry.ID))
-	// An import restores this context alone: the file says for each of its forks whether it is deleted.
-	if _, err := t.write(ctx, "POST", "/restore?import=true", nil); err != nil {
-		return err
-	}
-	t.there.Status = t.entry.Status
-	return nil
-}
-
 // keepSettings is settle for a context of an export that is not older in the store. Only the flags apply.
 func (t *target) keepSettings(ctx context.Context) error {
 	isOther := t.there.CreatedAt != t.entry.CreatedAt && t.has() == 0

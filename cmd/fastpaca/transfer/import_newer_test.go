@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -84,38 +83,6 @@ func TestImportDeletesOnlyAnUnfinishedCopy(t *testing.T) {
 		nextMillisecond()
 		store.do("POST", contextPath("c")+"/restore", "")
 		require.Contains(t, statusAfterImport(store), `"status":"active"`)
-	}
-}
-
-func TestMoveFollowsAnUndeletion(t *testing.T) {
-	source, target := openTestStore(t, shard.Options{}), openTestStore(t, shard.Options{})
-	ids := []string{"idle", "continued"}
-	forAll := func(method, below string) {
-		nextMillisecond()
-		for _, id := range ids {
-			source.do(method, contextPath(id)+below, "")
-		}
-	}
-	move := func() (said string) {
-		code, said := target.importText(string(source.export()))
-		require.Zero(t, code, said)
-		source.contents().sameAs(t, target.contents())
-		return said
-	}
-	for _, id := range ids {
-		source.chat(id, `{"metadata":{"user":"ann"}}`, 1)
-	}
-	for round := range 2 {
-		forAll("DELETE", "")
-		move()
-
-		forAll("POST", "/restore")
-		source.do("POST", contextPath("continued")+"/messages", `{"message":{"role":"user","content":"More."}}`)
-		source.do("PATCH", contextPath("continued")+"/metadata", fmt.Sprintf(`{"metadata":{"round":%d}}`, round))
-		code, said := target.importText(string(source.export()), "--dry-run")
-		require.Zero(t, code, said)
-		require.Contains(t, target.do("GET", contextPath("idle"), ""), `"status":"tombstoned"`)
-		require.Contains(t, move(), `context "idle" is deleted in the store, but active in the newer file`)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -298,10 +297,8 @@ func TestImportRefuses(t *testing.T) {
 	_, err := importBytesOf(deleted, []byte(file))
 	require.NoError(t, err)
 	deleted.do("DELETE", "/v1/contexts/a", "")
-	// With equal times, neither is known to be newer.
-	updatedAt := regexp.MustCompile(`"updated_at":"[^"]+"`)
-	sameTime := updatedAt.ReplaceAllString(file, updatedAt.FindString(deleted.do("GET", "/v1/contexts/a", "")))
-	refused(deleted, "it is deleted in the store", sameTime)
+	newer := strings.Replace(file, `"updated_at":"2`, `"updated_at":"9`, 1)
+	refused(deleted, "it is deleted in the store", newer)
 
 	refused(other, "the file is neither an export", "")
 	refused(other, "the file is neither an export", "{}\n")
