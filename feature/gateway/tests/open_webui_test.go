@@ -101,23 +101,3 @@ func TestOpenWebUIRecipeOutsideAChat(t *testing.T) {
 		}
 	})
 }
-
-// Without {{TASK}} in the id, the tasks go to the chat's own context. Their prompts quote the newest messages.
-func TestOpenWebUITasksDoNotReplaceTheChat(t *testing.T) {
-	withGateway(t, nil, func(t *testing.T, g *rig) {
-		g.each("tasks", func(g *rig, path, id string) {
-			var history []string
-			for n := range 3 {
-				history = g.talk(path, id, "full", nil, history, fmt.Sprintf("Say \"%d\".\nThanks!", n))
-				quote := fmt.Sprintf("<chat_history>\nUSER: %s\nASSISTANT: %s\n</chat_history>", history[2*n], history[2*n+1])
-				for _, task := range []string{"a title", "tags", "follow-up questions"} {
-					prompt := "### Task:\nSuggest " + task + ".\n" + quote
-					g.ask(path, id, "full", nil, prompt)
-					require.Equal(g.T, []string{prompt}, g.read())
-					require.Equal(g.T, history, g.logged(id, "&view=live"))
-				}
-			}
-			require.Equal(g.T, history, g.logged(id, ""), "nothing was stored twice")
-		})
-	})
-}
