@@ -58,6 +58,7 @@ var parameterSamples = map[string][]string{
 	"updated_before": {"2999-01-01"},
 	"format":         {"openai", "ai-sdk"},
 	"fold":           {"true"},
+	"small":          {"true"},
 	"after":          {"msg_seq_1", "gone", "2001-01-01"}, "all": {"true"}, "before_seq": {"3", "1000"}, "blocks": {"true"},
 	"context": {"c"}, "cursor": {"0"}, "drafts": {"true"}, "incarnation": {"true"},
 	"edits": {"true"}, "from_seq": {"1", "-100"}, "include": {"reasoning.encrypted_content"}, "include_messages": {"true", "false"},
